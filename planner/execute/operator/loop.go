@@ -1,0 +1,113 @@
+package operator
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// loopRows joins by going through the candidates of each left row.
+type loopRows struct {
+	run        *Runtime
+	kind       plan.JoinKind
+	cond       expr.Expr
+	left       Rows
+	width      int // of its rows
+	candidates candidates
+
+	open    bool // the current left row may have more candidates
+	matched bool
+	room    room
+}
+
+// candidates gives the right rows that may match a left one.
+type candidates interface {
+	// begin goes on to the next left row.
+	begin(ctx context.Context, left []datum.Datum) error
+	// next returns a right row for it; false when there are no more.
+	next(ctx context.Context) ([]datum.Datum, bool, error)
+	// close is called when there are no more left rows. It may be called again.
+	close()
+}
+
+func (r *Runtime) openLoop(kind plan.JoinKind, left, right plan.Stage, cond expr.Expr, c candidates) (*loopRows, error) {
+	rows, err := r.Open(left)
+	if err != nil {
+		return nil, err
+	}
+	out, err := r.room(left.Width() + right.Width())
+	if err != nil {
+		rows.Close()
+		return nil, err
+	}
+	return &loopRows{run: r, kind: kind, cond: cond, left: rows, width: left.Width(), candidates: c, room: out}, nil
+}
+
+// Next implements Rows.
+func (r *loopRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for {
+		if !r.open {
+			row, ok, err := r.left.Next(ctx)
+			if !ok {
+				return nil, false, err
+			}
+			copy(r.room.row, row)
+			if err := r.candidates.begin(ctx, row); err != nil {
+				return nil, false, err
+			}
+			r.open, r.matched = true, false
+		}
+		row, ok, err := r.pair(ctx)
+		if ok || err != nil {
+			return row, ok, err
+		}
+	}
+}
+
+// pair returns the left row with the next right one that matches it, or what the kind of the
+// join makes of it. It is false when there is nothing more of the left row.
+func (r *loopRows) pair(ctx context.Context) ([]datum.Datum, bool, error) {
+	out := r.room.row
+	for {
+		if err := r.run.Env.Spend(rowWork); err != nil {
+			return nil, false, err
+		}
+		row, ok, err := r.candidates.next(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		if !ok {
+			break
+		}
+		copy(out[r.width:], row)
+		if ok, err := r.run.accepts(r.cond, out); err != nil {
+			return nil, false, err
+		} else if !ok {
+			continue
+		}
+		r.matched = true
+		if r.kind.LeftOnly() {
+			r.open = false
+			return out[:r.width], r.kind == plan.SemiJoin, nil
+		}
+		return out, true, nil
+	}
+	r.open = false
+	if r.matched || r.kind == plan.InnerJoin || r.kind == plan.SemiJoin {
+		return nil, false, nil
+	}
+	if r.kind == plan.AntiJoin {
+		return out[:r.width], true, nil
+	}
+	clear(out[r.width:])
+	return out, true, nil
+}
+
+// Close implements Rows.
+func (r *loopRows) Close() {
+	r.candidates.close()
+	r.left.Close()
+	r.room.memory.Release()
+}
