@@ -39,6 +39,7 @@ of the YAML file that --config names (limits: {connections: ...} is
 func main() {
 	if len(os.Args) == 1 || strings.HasPrefix(os.Args[1], "-") { // it is to serve
 		keepMonitorAwake()
+		go shareProcessors(context.Background())
 	}
 	os.Exit(run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }
@@ -123,7 +124,6 @@ func printUsage(w io.Writer) {
 func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 	log := server.NewLogger(stderr, cfg.Log)
 	limitHeap(cfg)
-	go shareProcessors(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)

@@ -25,12 +25,16 @@ func TestProcessorsAreShared(t *testing.T) {
 			}
 		})
 	}
-	for runtime.GOMAXPROCS(0) == usual {
-		time.Sleep(time.Millisecond)
+	await := func(more bool) {
+		for deadline := time.Now().Add(time.Minute); (runtime.GOMAXPROCS(0) > usual) != more; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Errorf("%d threads, and %d as a rule, where more should be %v", runtime.GOMAXPROCS(0), usual, more)
+				return
+			}
+		}
 	}
+	await(true)
 	over.Store(true)
 	computing.Wait()
-	for runtime.GOMAXPROCS(0) != usual {
-		time.Sleep(time.Millisecond)
-	}
+	await(false)
 }
