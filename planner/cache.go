@@ -8,15 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// planSettings are the settings that a plan depends on, because literals are
-// read with them.
+// planSettings are the settings that a plan depends on: literals and names are read with them, and joins chosen.
 type planSettings struct {
 	format   string // datum.Format.Text
 	database string
 	path     string // searchPath.key
+	disabled optimize.Disabled
 }
 
 // planKey is what plans are kept by.

@@ -123,7 +123,7 @@ func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snaps
 		Parse: dialect.Parse, Session: &s.functions,
 		Rows:       func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
 		Statistics: func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
-		Sampled:    s.backend.deps.Executor.Statistics().Version(), Peek: st.peek,
+		Sampled:    s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.now.plan.disabled,
 		NoRowSecurity: s.now.noRowSecurity, Setting: s.readSet, Reserve: s.reserve, Turns: s.backend.cfg.Turns, Path: s.now.path.schemas, Target: s.now.path.target,
 		Cursor: st.cursor, Temporary: s.temporary.schema, Notice: s.now.settings.Notice,
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -293,9 +294,11 @@ func (s *Session) refresh() {
 		noRowSecurity: get("row_security") == "off",
 		plan:          planSettings{format: f.Text(zone), database: s.start.Database},
 	}
+	n.plan.disabled = optimize.Disabled{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
 	n.owner, n.acting = s.identities()
 	x := &execute.Settings{
 		Format: f, FormatText: f.Text(zone), Session: &s.functions, Actor: s.actor, Catalog: s.catalogSource,
+		TableRows:   s.backend.tableRows,
 		Memory:      s.start.Memory,
 		Reserve:     s.reserve,
 		Turns:       s.backend.cfg.Turns,

@@ -133,6 +133,9 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 		return c.eval3(env)
 	case opFnx:
 		return c.evalMany(env)
+	case opInBloom:
+		ok, err := c.inBloom(env)
+		return datum.NewBool(ok), err
 	}
 	var left, right datum.Datum
 	a, err := fetch(c.Args[0], env, &left)

@@ -16,6 +16,7 @@ const (
 	opFn2
 	opFn3
 	opFnx
+	opInBloom
 
 	// Comparisons of integers, dates and timestamps.
 	opIntEq

@@ -3,7 +3,8 @@ package expr
 // functionTables returns the tables of functions, one for each topic.
 func functionTables() [][]fun {
 	return [][]fun{numberFunctions(), textFunctions(), dateFunctions(), jsonFunctions(), jsonLists(), arrayFunctions(), sessionFunctions(),
-		catalogFunctions(), enumFunctions(), recordFunctions(), networkFunctions(), bitFunctions(), timeTZFunctions(), extensionFunctions(), citextFunctions(), rowFunctions()}
+		catalogFunctions(), enumFunctions(), recordFunctions(), networkFunctions(), bitFunctions(), timeTZFunctions(), extensionFunctions(), citextFunctions(), rowFunctions(),
+		bloomFunctions()}
 }
 
 // operatorTable is PostgreSQL's pg_operator: operator, types of the operands (-:

@@ -60,9 +60,10 @@ type Config struct {
 	NoRowSecurity bool
 	// Rows is about how many rows a table has, if that is known; nil: of none. Joins are planned by it.
 	Rows func(*catalog.Table) (rows int64, known bool)
-	// Statistics and Peek are those of optimize.Planner.
+	// Statistics, Peek and Disabled are those of optimize.Planner.
 	Statistics func(*catalog.Table) *statistics.Table
 	Peek       func(*expr.Param) (datum.Datum, bool)
+	Disabled   optimize.Disabled
 	// Sampled is that of a plan.Plan with joins.
 	Sampled uint64
 	// Parse reads a statement: conditions of policies that have subqueries are kept as text.
@@ -131,7 +132,7 @@ func New(ctx context.Context, c Config) *Binder {
 	b.format.Reserve, b.Config.Format = b.constant, &b.format
 	b.literals = expr.NewLiterals(&b.format)
 	b.Context, b.folder.Interrupt, b.optimizer.Folder = ctx, ctx, &b.folder
-	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek = c.Rows, c.Statistics, c.Peek
+	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, c.Statistics, c.Peek, c.Disabled
 	return b
 }
 

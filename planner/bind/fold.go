@@ -78,6 +78,9 @@ func (f *folder) stage(s plan.Stage) (err error) {
 		err = first(f.one(&s.Count), f.one(&s.Offset))
 	case *plan.Join:
 		err = first(f.list(s.LeftKeys), f.list(s.RightKeys), f.one(&s.Cond))
+		if s.Whole != nil {
+			err = first(err, f.stage(s.Whole.Stage))
+		}
 	case *plan.Apply:
 		err = f.one(&s.Cond)
 	case *plan.Colocated:

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -142,6 +143,8 @@ type Settings struct {
 	Actor func() *catalog.Actor
 	// Catalog is what pg_catalog is computed from; nil: it is empty.
 	Catalog func() *pgcatalog.Source
+	// TableRows is about how many rows a table has, where that is known; nil: of none.
+	TableRows func(context.Context, *catalog.Table) (int64, bool)
 	// Session answers the session functions of expressions.
 	Session *expr.Session
 	// MaxStaleness above 0 lets replicas answer reads from a state at most that old.

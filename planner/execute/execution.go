@@ -507,6 +507,14 @@ func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
 	return nil, internalError("cannot read %T", s)
 }
 
+// TableRows is part of operator.Sources.
+func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
+	if e.settings.TableRows == nil {
+		return 0, false
+	}
+	return e.settings.TableRows(ctx, t)
+}
+
 // openScan reads a table in the partitions.
 func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	objects, err := e.objects(s.Access, s.Lock != nil)
@@ -530,6 +538,9 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		Table: s.Table.ID, Schema: s.Table.Version, Reverse: s.Reverse,
 		Program: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
 		ChunkBytes: e.x.cfg.ChunkBytes,
+	}
+	if s.Filters != nil && (e.tx == nil || from != nil) { // a transaction would keep them, and send them with its COMMIT
+		read.Context.Params = e.run.Filtered(s)
 	}
 	if e.tx == nil {
 		read.MaxStaleness = e.settings.MaxStaleness.Milliseconds()

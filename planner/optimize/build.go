@@ -89,6 +89,8 @@ func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 		err := j.tablePart(p, t, conds)
 		if l.first != nil && err == nil {
 			p.readFirst(l.first)
+		} else if scan := scanBelow(p.stage); scan != nil && scan.Lock == nil {
+			p.sources = []source{{scan, t, l.self, p.rows}}
 		}
 		j.planner.expect(p.stage, p.rows)
 		return p, err

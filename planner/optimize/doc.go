@@ -10,6 +10,10 @@
 // The tables of a join are put in the cheapest order (search.go), by what planner/statistics says of the
 // rows that conditions leave (estimate.go, share.go).
 //
+// A join looks up the rows that few others ask for (lookup.go), merges large tables that are joined by their primary keys
+// (merge.go), and else keeps one side in a hash table; where that has few keys, partitions leave out rows of the other side
+// by a Bloom filter (keyfilter.go).
+//
 // Of a join that is ordered by columns of one table and has a LIMIT, first rows of that table are joined alone, if these
 // are enough (first.go).
 //

@@ -57,7 +57,7 @@ func (j *joining) groupedJoin(kind plan.JoinKind, left *part, l *leaf, on []cond
 			return nil, err
 		}
 		rest := append(on[:i:i], on[i+1:]...)
-		return j.joinBatches(kind, left, right, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, rest)
+		return j.joinBatches(kind, left, right, l, t, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, rest)
 	}
 	return nil, nil
 }
@@ -66,7 +66,7 @@ func (j *joining) groupedJoin(kind plan.JoinKind, left *part, l *leaf, on []cond
 // is likely to be cheaper than reading all.
 func (j *joining) findsFew(left *part, a *plan.Access, array *expr.Param) bool {
 	if a.All {
-		return finds(a, array) && left.rows*indexLookUpCost < j.planner.tableRows(a.Table)
+		return finds(a, array) && j.planner.pays(left.rows*indexLookUpCost, j.planner.tableRows(a.Table))
 	}
 	by := slices.ContainsFunc(a.Alternatives, func(a plan.Alternative) bool {
 		return slices.ContainsFunc(a.Prefix, func(v plan.KeyValues) bool { return v.Array == expr.Expr(array) })

@@ -4,8 +4,16 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
+
+// Disabled names ways to join, as PostgreSQL's settings enable_hashjoin, enable_mergejoin and enable_nestloop do. A
+// look-up is a nested loop.
+type Disabled struct{ HashJoin, MergeJoin, NestedLoop bool }
+
+// onlyLoops reports whether rows are to be looked up, or compared pair by pair, whatever that costs.
+func (d Disabled) onlyLoops() bool { return d.HashJoin && d.MergeJoin && !d.NestedLoop }
 
 // applied is an Apply and the parameters that its bindings fill.
 type applied struct {
@@ -41,7 +49,7 @@ func (j *joining) joinedBy(kind plan.JoinKind, left *part, n node, on []conditio
 func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []condition) (found *part, err error) {
 	switch n := n.(type) {
 	case *leaf:
-		if kind == plan.FullJoin {
+		if t, ok := n.rel.(*logical.Table); kind == plan.FullJoin || j.planner.Disabled.NestedLoop && (!ok || t.Lock == nil) {
 			return nil, nil
 		}
 		if found, err = j.lookUpJoin(kind, left, n, on); found == nil && err == nil {
@@ -78,7 +86,7 @@ func (j *joining) pair(kind plan.JoinKind, left, right *part, on []condition) (*
 			return nil, err
 		}
 		both.stage = j.planner.apply(&plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond}, params)
-	} else if both.stage, err = j.hashJoin(kind, left, right, both, on); err != nil {
+	} else if both.stage, err = j.independent(kind, left, right, both, on); err != nil {
 		return nil, err
 	}
 	if kind.LeftOnly() {
@@ -92,6 +100,7 @@ func (j *joining) pair(kind plan.JoinKind, left, right *part, on []condition) (*
 func (j *joining) both(kind plan.JoinKind, left, right *part, on []condition) *part {
 	both := &part{planner: j.planner, columns: append(left.columns[:len(left.columns):len(left.columns)], right.columns...)}
 	both.waiting = append(left.waiting[:len(left.waiting):len(left.waiting)], right.waiting...)
+	both.sources = slices.Concat(left.sources, right.sources)
 	both.of.addAll(left.of)
 	both.of.addAll(right.of)
 	both.rows = j.joinedRows(kind, left.rows, right.rows, on)
@@ -111,16 +120,18 @@ func (p *part) cond(conds []condition) (expr.Expr, error) {
 	return p.over(cond)
 }
 
-// hashJoin finds the pairs of equal keys in the conditions.
-func (j *joining) hashJoin(kind plan.JoinKind, left, right, both *part, on []condition) (*plan.Join, error) {
+// independent joins two parts that do not know each other's rows, by the pairs of equal keys in the conditions.
+func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []condition) (*plan.Join, error) {
 	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
-	var rest []condition
+	var equal, rest []condition
+	var keys []expr.Expr // the left ones, by the ids of their columns
 	for _, c := range on {
 		l, r := j.equalSides(c, left.of, right.of)
-		if l == nil {
+		if l == nil || j.planner.Disabled.onlyLoops() {
 			rest = append(rest, c)
 			continue
 		}
+		equal, keys = append(equal, c), append(keys, l)
 		l, err := left.over(l)
 		if err != nil {
 			return nil, err
@@ -131,7 +142,18 @@ func (j *joining) hashJoin(kind plan.JoinKind, left, right, both *part, on []con
 		s.LeftKeys, s.RightKeys = append(s.LeftKeys, l), append(s.RightKeys, r)
 	}
 	var err error
-	s.Cond, err = both.cond(rest)
+	if s.Cond, err = both.cond(rest); err != nil || len(keys) == 0 {
+		return s, err
+	}
+	off := j.planner.Disabled
+	mayMerge := kind != plan.FullJoin && !off.MergeJoin
+	if mayMerge && off.HashJoin && (mergeScans(s) || mergeSorted(s)) {
+		return s, nil
+	}
+	err = j.filterKeys(s, keys, left, right, j.joinedRows(kind, left.rows, right.rows, equal))
+	if s.Filter == nil && mayMerge && right.rows >= manyKept {
+		mergeScans(s)
+	}
 	return s, err
 }
 

@@ -137,8 +137,11 @@ func (j *joining) worthLookUp(left *part, t *logical.Table, a *plan.Access) bool
 	for _, v := range a.Alternatives[0].Prefix { // each with all other values that the key may have
 		cost *= float64(max(len(v.Exprs), 1))
 	}
-	return cost < j.planner.readingAll(t)
+	return j.planner.pays(cost, j.planner.readingAll(t))
 }
+
+// pays reports whether look-ups are to be preferred to reading all rows, at these costs.
+func (p *Planner) pays(lookUps, all float64) bool { return lookUps < all || p.Disabled.onlyLoops() }
 
 func (j *joining) lookedUp(kind plan.JoinKind, left *part, l *leaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*part, error) {
 	a := scan.Access
@@ -162,15 +165,16 @@ func (j *joining) joinFound(kind plan.JoinKind, left *part, l *leaf, keys []look
 			here = append(here, c)
 		}
 	}
-	if err := j.read(right, l.rel.(*logical.Table), scan, here); err != nil {
+	t := l.rel.(*logical.Table)
+	if err := j.read(right, t, scan, here); err != nil {
 		return nil, err
 	}
-	return j.joinBatches(kind, left, right, keys, arrays, on)
+	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
 }
 
 // joinBatches joins the left side with one that is read anew for some hundred of its rows at a time, by arrays of
-// their keys.
-func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, keys []lookUpKey, arrays []*expr.Param, on []condition) (*part, error) {
+// their keys. That is the relation l, which reads t.
+func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, l *leaf, t *logical.Table, keys []lookUpKey, arrays []*expr.Param, on []condition) (*part, error) {
 	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
 	both := j.both(kind, left, right, on)
 	both.stage = s
@@ -189,6 +193,9 @@ func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, keys []look
 		}
 		s.LeftKeys, s.RightKeys = append(s.LeftKeys, lx), append(s.RightKeys, rx)
 	}
+	if s.Whole, err = j.wholeSide(l, t); err != nil {
+		return nil, err
+	}
 	j.planner.lookUps = append(j.planner.lookUps, lookUp{stage: s, arrays: arrays})
 	if kind.LeftOnly() {
 		both.columns, both.at = left.columns, nil
@@ -196,11 +203,26 @@ func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, keys []look
 	return both, nil
 }
 
+// wholeSide is what a look-up join reads of a relation over a table where it meets far more rows than expected; nil where it
+// has to go on as it has begun.
+func (j *joining) wholeSide(l *leaf, t *logical.Table) (*plan.WholeSide, error) {
+	if t.Lock != nil || j.planner.Disabled.HashJoin {
+		return nil, nil
+	}
+	all := *l
+	all.first = nil // rows that were looked up may lie behind the first ones
+	whole, err := j.leafPart(&all, nil)
+	if err != nil {
+		return nil, err
+	}
+	return &plan.WholeSide{Stage: whole.stage, Table: t.Table, KeyCost: lookUpCost}, nil
+}
+
 // indexJoin is lookUpJoin by an index: the rows are asked for that have one of some hundred values of the left side
 // in a column.
 func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condition) (*part, error) {
 	t, ok := l.rel.(*logical.Table)
-	if !ok || len(l.waiting) > 0 || len(t.Table.Indexes) == 0 || left.rows*indexLookUpCost >= j.planner.readingAll(t) {
+	if !ok || len(l.waiting) > 0 || len(t.Table.Indexes) == 0 || !j.planner.pays(left.rows*indexLookUpCost, j.planner.readingAll(t)) {
 		return nil, nil
 	}
 	for i, c := range on {

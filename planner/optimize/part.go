@@ -14,6 +14,8 @@ type part struct {
 	at      map[logical.ColumnID]int
 	of      leaves
 	rows    float64 // about how many there are
+	// sources are the scans whose columns come out as they are, or as NULLs, and that may leave out rows for a join above.
+	sources []source
 	// waiting are the parameters that its stages know rows of other parts by.
 	waiting []waiting
 }

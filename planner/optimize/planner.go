@@ -21,6 +21,8 @@ type Planner struct {
 	Statistics func(*catalog.Table) *statistics.Table
 	// Peek is a value that a parameter has now: one to plan for, which does not have to stay. nil: none is known.
 	Peek func(*expr.Param) (datum.Datum, bool)
+	// Disabled are ways to join that are taken only where there is no other.
+	Disabled Disabled
 	// Estimates, if not nil, gets how many rows are expected of the stages.
 	Estimates map[plan.Stage]float64
 	// Joins says that there are joins, which were planned by all this.
@@ -33,6 +35,7 @@ type Planner struct {
 	outer       int // parameters that were made
 	applied     []applied
 	lookUps     []lookUp
+	filters     []*expr.Param // of semi-join filters
 	shared      []plan.Stage
 	with        map[*logical.With]int // places in shared
 	working     map[*logical.With]int // numbers of the recursive queries
@@ -122,6 +125,9 @@ func (p *Planner) Number(out *plan.Plan, others int) []plan.Hidden {
 		for _, x := range l.arrays {
 			l.stage.Arrays = append(l.stage.Arrays, number(x))
 		}
+	}
+	for _, x := range p.filters {
+		number(x)
 	}
 	return hidden
 }

@@ -98,6 +98,8 @@ type StageUse struct {
 	Buckets int    // of a join's hash table
 	Memory  int64  // bytes at most
 	Disk    int64  // bytes written
+	// LookedUp is after how many left rows a look-up join has read its right side whole; 0: it has not.
+	LookedUp int64
 }
 
 // FactMove is how much would be moved from one partition to another.

@@ -290,6 +290,11 @@ func (x *explainer) join(s *Join) *node {
 	case s.Arrays != nil:
 		n.rows = left.rows
 		n.cost = left.cost + max(left.rows/200, 1)*right.cost
+		x.wentOver(n, s)
+	case s.Sorted:
+		n.kind, n.rows = "Merge Join", max(left.rows, right.rows)
+		n.works(left.rows+right.rows, false)
+		n.say("Merge Cond", pairs(s.LeftKeys, s.RightKeys))
 	case len(s.LeftKeys) > 0:
 		n.kind, n.rows = "Hash Join", max(left.rows, right.rows)
 		hash := over("Hash", nil, right)
@@ -298,6 +303,9 @@ func (x *explainer) join(s *Join) *node {
 		n.inputs[1], n.startup = hash, right.cost+left.startup
 		n.works(left.rows+right.rows, false)
 		n.say("Hash Cond", pairs(s.LeftKeys, s.RightKeys))
+		if f := s.Filter; f != nil {
+			n.say("Bloom Filter", expr.Format(f.Param)+" of "+expr.Format(s.RightKeys[f.Key]))
+		}
 	default:
 		n.rows = left.rows * right.rows
 		n.works(n.rows, false)

@@ -35,6 +35,17 @@ func (x *explainer) used(n *node, s Stage) {
 	}
 }
 
+// wentOver says where a look-up join has become a hash join.
+func (x *explainer) wentOver(n *node, s *Join) {
+	if x.facts == nil || x.facts.Stages[s].Use.LookedUp == 0 {
+		return
+	}
+	n.say("Hash Join After Rows", x.facts.Stages[s].Use.LookedUp)
+	hash := over("Hash", nil, x.stage(s.Whole.Stage))
+	x.used(hash, s)
+	n.inputs = append(n.inputs, hash)
+}
+
 // write says something in the text alone.
 func (n *node) write(name, format string, args ...any) {
 	n.fields = append(n.fields, field{name: name, value: fmt.Sprintf(format, args...), text: true})

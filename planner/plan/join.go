@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 )
@@ -26,7 +27,7 @@ func joinedWidth(kind JoinKind, left, right Stage) int {
 }
 
 // Join pairs the rows of two inputs, which are read independently. Its rows are the left
-// columns, then the right ones. The right side is read first, and kept.
+// columns, then the right ones. As a rule the right side is kept in a hash table.
 //
 // Rows match where LeftKeys[i] = RightKeys[i] for all i, and Cond is true. NULL equals
 // nothing. Without keys each left row is compared with each right one.
@@ -42,6 +43,28 @@ type Join struct {
 	// array of the values of LeftKeys[i]; rows that have a NULL among their keys are left out.
 	// Alternative.Paired finds objects by such arrays. It is never a full join.
 	Arrays []int
+	// Whole, if not nil, is what a look-up reads in place of Right when there are more left rows than that pays for.
+	Whole *WholeSide
+	// Sorted says that both sides come in the ascending order of their keys, so that they are merged, and neither is
+	// kept. It is never a full join.
+	Sorted bool
+	// Filter, if not nil, has the right side read before the left one is opened. It is an inner join or a semi-join.
+	Filter *KeyFilter
+}
+
+// WholeSide is the right side of a look-up join with all its rows.
+type WholeSide struct {
+	Stage Stage
+	// Table is what it reads, and KeyCost how many rows of that cost as much as one look-up.
+	Table   *catalog.Table
+	KeyCost int64
+}
+
+// KeyFilter is a semi-join filter: partitions leave out rows of the left side whose key no right row has.
+type KeyFilter struct {
+	Key int // which of the join's keys
+	// Param is the expr.Bloom of the right side's values. A Scan of the left side has it among its Filters.
+	Param *expr.Param
 }
 
 // Binding has a parameter hold a value of the current outer row. The parameter is one of

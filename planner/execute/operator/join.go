@@ -20,6 +20,8 @@ type joinRows struct {
 	right  table // the values of RightKeys, then the row
 	memory Memory
 	aside  overflow
+	// lookedUp is after how many left rows a look-up join has gone over to its whole right side; 0: it has not.
+	lookedUp int64
 
 	row     []datum.Datum // the current left row; nil: none
 	at      int32         // the next right row that has its keys; -1: none
@@ -38,17 +40,19 @@ type lefts interface {
 }
 
 func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
-	left, err := r.Open(s.Left)
-	if err != nil {
-		return nil, err
-	}
-	j := &joinRows{run: r, plan: s, left: left, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}}
+	j := &joinRows{run: r, plan: s, left: None{}, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}}
 	if s.Arrays != nil {
 		j.lefts = &batchedLefts{}
 	}
+	var err error
+	if s.Filter != nil {
+		j.lefts = filteredLefts{}
+	} else if j.left, err = r.Open(s.Left); err != nil {
+		return nil, err
+	}
 	j.right = table{env: r.Env, memory: &j.memory, keys: len(s.RightKeys)}
 	if j.room, err = r.room(s.Left.Width() + s.Right.Width()); err != nil {
-		left.Close()
+		j.left.Close()
 		return nil, err
 	}
 	j.out = j.room.row
@@ -106,12 +110,17 @@ func (r *joinRows) begin(row []datum.Datum) error {
 	return err
 }
 
-// keyOf evaluates keys over a row, into r.key. It is not whole where one is NULL, which equals
-// nothing.
+// keyOf evaluates keys over a row, into r.key.
 func (r *joinRows) keyOf(row []datum.Datum, keys []expr.Expr) (whole bool, err error) {
-	r.run.Env.Row = row
-	r.key, err = evalRow(r.run.Env, keys, r.key)
-	return err == nil && !slices.ContainsFunc(r.key, datum.Datum.IsNull), err
+	r.key, whole, err = r.run.keyOf(row, keys, r.key)
+	return whole, err
+}
+
+// keyOf evaluates the keys of a join over a row, into buf. The key is not whole where a part is NULL, which equals nothing.
+func (r *Runtime) keyOf(row []datum.Datum, keys []expr.Expr, buf []datum.Datum) (key []datum.Datum, whole bool, err error) {
+	r.Env.Row = row
+	key, err = evalRow(r.Env, keys, buf)
+	return key, err == nil && !slices.ContainsFunc(key, datum.Datum.IsNull), err
 }
 
 // pair returns the left row with the next right one that matches it, or what the kind of the
@@ -193,6 +202,9 @@ func (r *joinRows) Close() {
 	if s, ok := r.lefts.(*spilledLefts); ok {
 		s.end()
 	}
+	if f := r.plan.Filter; f != nil {
+		delete(r.run.filters, f.Param)
+	}
 	r.right.clear()
 	r.aside.close()
 	r.room.memory.Release()
@@ -202,7 +214,7 @@ func (r *joinRows) Close() {
 // Used implements Measured.
 func (r *joinRows) Used() plan.StageUse {
 	use := r.aside.used(&r.memory)
-	use.Buckets = r.right.most
+	use.Buckets, use.LookedUp = r.right.most, r.lookedUp
 	return use
 }
 
@@ -222,19 +234,32 @@ func (l *allLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, 
 		return row, ok, nil
 	}
 	l.begun = true
-	right, err := r.openRight()
-	if err != nil {
-		return nil, false, err
-	}
-	fits, err := r.load(ctx, right)
+	right, fits, err := r.loadRight(ctx)
 	if err != nil || fits {
-		right.Close()
 		return row, ok && err == nil, err
 	}
 	var left Rows = None{}
 	if ok {
 		left = &unionRows{inputs: []Rows{&Kept{Rows: [][]datum.Datum{row}}, r.left}}
 	}
+	return r.spill(ctx, left, right)
+}
+
+// loadRight reads the right side into the table. Where it does not fit, the rest of it is returned.
+func (r *joinRows) loadRight(ctx context.Context) (rest Rows, fits bool, err error) {
+	right, err := r.openRight()
+	if err != nil {
+		return nil, false, err
+	}
+	if fits, err = r.load(ctx, right); err != nil || fits {
+		right.Close()
+		return None{}, fits, err
+	}
+	return right, false, nil
+}
+
+// spill goes on with both sides on disk, and returns the first left row.
+func (r *joinRows) spill(ctx context.Context, left, right Rows) ([]datum.Datum, bool, error) {
 	s := &spilledLefts{}
 	r.lefts = s
 	if ok, err := s.begin(ctx, r, left, right); !ok {
@@ -252,7 +277,11 @@ type entryRows struct {
 
 // openRight opens the right side, as entries of the table.
 func (r *joinRows) openRight() (*entryRows, error) {
-	right, err := r.run.Open(r.plan.Right)
+	stage := r.plan.Right
+	if r.lookedUp > 0 {
+		stage = r.plan.Whole.Stage
+	}
+	right, err := r.run.Open(stage)
 	return &entryRows{join: r, input: right}, err
 }
 

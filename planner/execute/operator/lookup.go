@@ -12,6 +12,8 @@ import (
 const (
 	firstBatch = 32
 	mostBatch  = 512
+	// fewLookUps cost less than it does to find out whether they pay.
+	fewLookUps = 2 * mostBatch
 )
 
 // batchedLefts gives the left rows of a look-up join. For each batch the right side is run with
@@ -20,6 +22,7 @@ type batchedLefts struct {
 	rows  [][]datum.Datum
 	at    int
 	size  int
+	given int64 // rows of all batches
 	ended bool
 }
 
@@ -28,6 +31,11 @@ func (l *batchedLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 		if l.ended {
 			return nil, false, nil
 		}
+		if l.tooMany(ctx, r) {
+			r.right.clear()
+			r.lookedUp, r.lefts = l.given, &allLefts{}
+			return r.lefts.next(ctx, r)
+		}
 		if err := l.fill(ctx, r); err != nil || len(l.rows) == 0 {
 			return nil, false, err
 		}
@@ -35,7 +43,19 @@ func (l *batchedLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 	row := l.rows[l.at]
 	l.rows[l.at] = nil
 	l.at++
+	l.given++
 	return row, true, nil
+}
+
+// tooMany reports whether the look-ups so far have cost what the whole right side does. A join that goes over to that
+// then takes twice the time of the better way at most, however wrong the estimates were.
+func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
+	whole := r.plan.Whole
+	if whole == nil || l.given < fewLookUps {
+		return false
+	}
+	rows, known := r.run.Sources.TableRows(ctx, whole.Table)
+	return known && l.given*whole.KeyCost >= rows
 }
 
 // fill reads the next batch, and then what may match it.
@@ -68,9 +88,7 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 		return nil
 	}
 	env := r.run.Env
-	outer := env.Params
-	defer func() { env.Params = outer }()
-	env.Params = slices.Clone(outer) // partitions may still have what was sent before
+	defer r.run.useParams(r.run.useParams(slices.Clone(env.Params))) // partitions may still have what was sent before
 	for i, p := range r.plan.Arrays {
 		env.Params[p] = datum.NewArray(r.plan.LeftKeys[i].Type(), elems[i])
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -174,6 +175,9 @@ func TestJoins(t *testing.T) {
 			if kind != plan.FullJoin {
 				stages["look-up"] = &plan.Join{Kind: kind, Left: l, Right: &plan.Filter{Input: r, Cond: anyOf}, LeftKeys: keys, RightKeys: keys,
 					Cond: cond, Arrays: []int{0}}
+				order := []command.Order{{Column: 0}}
+				stages["merge"] = &plan.Join{Kind: kind, Left: &plan.Sort{Input: l, Order: order}, Right: &plan.Sort{Input: r, Order: order},
+					LeftKeys: keys, RightKeys: keys, Cond: cond, Sorted: true}
 				stages["apply"] = &plan.Apply{Kind: kind, Left: l, Cond: cond, Bind: []plan.Binding{{Param: 1, Value: column(0)}},
 					Right: &plan.Filter{Input: r, Cond: operate("=", column(0), param(1, datum.Int4))}}
 			}
@@ -234,7 +238,10 @@ func TestRecursive(t *testing.T) {
 }
 
 // counted counts how often a stage is opened.
-type counted struct{ opened int }
+type counted struct {
+	Sources
+	opened int
+}
 
 func (c *counted) OpenSource(plan.Stage) (Rows, error) {
 	c.opened++

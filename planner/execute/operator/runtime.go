@@ -1,8 +1,10 @@
 package operator
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -30,6 +32,7 @@ type Runtime struct {
 	Plan *plan.Plan
 
 	subqueries []subquery
+	filters    map[*expr.Param]datum.Datum // of the joins that are open
 	shared     []*shared
 	working    map[int][][]datum.Datum // what WorkingTable stages read, by number
 	space      *spill.Space            // of Disk; nil until something does not fit
@@ -40,6 +43,8 @@ type Runtime struct {
 type Sources interface {
 	// OpenSource opens a *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed or *plan.Colocated.
 	OpenSource(s plan.Stage) (Rows, error)
+	// TableRows is about how many rows a table has now; false where that is not known.
+	TableRows(ctx context.Context, t *catalog.Table) (int64, bool)
 }
 
 func internalError(format string, args ...any) error { return fmt.Errorf("operator: "+format, args...) }
@@ -102,6 +107,9 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	case *plan.Window:
 		return r.openWindow(s)
 	case *plan.Join:
+		if s.Sorted {
+			return r.openMergeJoin(s)
+		}
 		return r.openJoin(s)
 	case *plan.Apply:
 		return r.openApply(s)

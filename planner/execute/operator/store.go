@@ -116,6 +116,16 @@ func (s *store) clear() {
 	s.memory.Release()
 }
 
+// reuse is clear for a store that is filled again at once, as a rule with few rows.
+func (s *store) reuse() {
+	room, rows := s.room, s.rows
+	s.clear()
+	if clear(rows); cap(rows) <= pageRows {
+		s.rows = rows[:0]
+	}
+	s.room = room
+}
+
 // storedRows gives out the rows of a store.
 type storedRows struct {
 	store

@@ -1,0 +1,99 @@
+package operator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// merged finds the candidates of a merge join: both sides come in the order of their keys, and only the right rows
+// are kept that have the key of the left row in hand.
+type merged struct {
+	run    *Runtime
+	plan   *plan.Join
+	memory Memory
+
+	right   Rows          // nil: not opened yet
+	head    []datum.Datum // its next row
+	headKey []datum.Datum
+	ended   bool // there is none
+
+	key, last []datum.Datum // of the left row, and of the last one that has had a whole key
+	peers     store         // the right rows with the key last
+	at        int           // the next of them
+}
+
+func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
+	m := &merged{run: r, plan: s, memory: r.Memory("The join")}
+	m.peers = r.store(&m.memory)
+	return r.openLoop(s.Kind, s.Left, s.Right, s.Cond, m)
+}
+
+func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {
+	var whole bool
+	if m.key, whole, err = m.run.keyOf(left, m.plan.LeftKeys, m.key); !whole {
+		m.at = m.peers.count
+		return err
+	}
+	if m.at = 0; m.last != nil && compareKeys(m.run.Env, m.key, m.last) == 0 {
+		return nil
+	}
+	m.key, m.last = m.last, m.key
+	m.peers.reuse()
+	if m.right == nil {
+		if m.right, err = m.run.Open(m.plan.Right); err == nil {
+			err = m.advance(ctx)
+		}
+	}
+	for err == nil && !m.ended {
+		c := compareKeys(m.run.Env, m.headKey, m.last)
+		if c > 0 {
+			break
+		}
+		if c == 0 {
+			if err := m.peers.add(ctx, m.head); err != nil {
+				return err
+			}
+		}
+		err = m.advance(ctx)
+	}
+	return err
+}
+
+// advance reads the next right row that has no NULL in its key.
+func (m *merged) advance(ctx context.Context) error {
+	for {
+		row, ok, err := m.right.Next(ctx)
+		if m.head, m.ended = row, !ok; !ok {
+			return err
+		}
+		if err := m.run.Env.Spend(rowWork); err != nil {
+			return err
+		}
+		var whole bool
+		if m.headKey, whole, err = m.run.keyOf(row, m.plan.RightKeys, m.headKey); whole || err != nil {
+			return err
+		}
+	}
+}
+
+func compareKeys(env *expr.Env, a, b []datum.Datum) int { return slices.CompareFunc(a, b, env.Compare) }
+
+func (m *merged) next(context.Context) ([]datum.Datum, bool, error) {
+	if m.at == m.peers.count {
+		return nil, false, nil
+	}
+	row, err := m.peers.at(m.at)
+	m.at++
+	return row, err == nil, err
+}
+
+func (m *merged) close() {
+	if m.right != nil {
+		m.right.Close()
+	}
+	m.peers.clear()
+}

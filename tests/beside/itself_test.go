@@ -1,0 +1,141 @@
+package beside
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+var agreeing = flag.Int("agreeing", 2*perSchema, "the number of random queries that ssmr has to answer alike in all ways")
+
+// joinMethods leave the planner its choice, or one way to join where that is possible.
+var joinMethods = []struct{ name, hash, merge, loop string }{
+	{"any", "on", "on", "on"}, {"hash", "on", "off", "off"}, {"merge", "off", "on", "off"}, {"loop", "off", "off", "on"},
+}
+
+// TestRandomQueriesAgree holds that the rows of a query do not hang on how many partitions there are, on how its tables are
+// joined, on whether it is in a transaction, nor on objects that move meanwhile. It needs no PostgreSQL.
+func TestRandomQueriesAgree(t *testing.T) {
+	var sites []*site
+	for _, partitions := range []int{1, 4, 16} {
+		dsn := harness.Start(t, 1, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()
+		sites = append(sites, &site{partitions: partitions, conn: dial(t, dsn), mover: dial(t, dsn)})
+	}
+	seed := *seed
+	if seed == 0 {
+		seed = uint64(time.Now().UnixNano())
+	}
+	t.Logf("-seed=%d -agreeing=%d", seed, *agreeing)
+	r := rand.New(rand.NewPCG(seed, 1))
+	planned := map[string]int{}
+	for first := 0; first < *agreeing && !t.Failed(); first += perSchema {
+		g := newGenerator(r)
+		if first/perSchema%2 == 1 { // without, tables are taken to be large
+			g.schema = append(g.schema, "ANALYZE")
+		}
+		func() {
+			for _, s := range sites {
+				for _, sql := range g.schema {
+					rowsOf(t, s.conn, own.Replace(sql))
+				}
+				defer s.move(t, r.Uint64())()
+			}
+			for range perSchema {
+				agree(t, sites, g, r, planned)
+			}
+		}()
+	}
+	for _, method := range []string{"Hash Cond", "Merge Cond", "Nested Loop", "Bloom Filter"} {
+		if planned[method] == 0 && !t.Failed() {
+			t.Errorf("no plan has had a %s: %v", method, planned)
+		}
+	}
+	if moved := sites[1].moved + sites[2].moved; moved == 0 {
+		t.Error("no object has moved")
+	}
+}
+
+// agree sends a query with each method of joins, each to one of the sites, and counts what the plans have in them.
+func agree(t *testing.T, sites []*site, g *generator, r *rand.Rand, planned map[string]int) {
+	q := g.statement()
+	plain := func() string { return sites[0].rows(t, 0, "", q.String()) }
+	want := plain()
+	for method := range joinMethods {
+		for _, begin := range []string{"", []string{"BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL READ COMMITTED"}[r.IntN(3)]} {
+			s := sites[r.IntN(len(sites))]
+			other := func() string { return s.rows(t, method, begin, q.String()) }
+			if got := other(); got != want {
+				shrink(q, func() bool { return other() != plain() })
+				t.Errorf("%s;\n%s;\n  with %d partitions, joins by %s, behind %q: %s\n  with one: %s\n  at first: %s\n  and: %s",
+					strings.Join(g.schema, ";\n"), q, s.partitions, joinMethods[method].name, begin, other(), plain(), got, want)
+				return
+			}
+		}
+		plan := sites[0].rows(t, method, "", "EXPLAIN "+q.String())
+		for _, has := range []string{"Hash Cond", "Merge Cond", "Nested Loop", "Bloom Filter"} {
+			planned[has] += strings.Count(plan, has)
+		}
+	}
+}
+
+// site is a server with some number of partitions.
+type site struct {
+	partitions  int
+	conn, mover *pgconn.PgConn
+	moving      sync.Mutex // held while objects move
+	moved       int64      // objects; the mover's until it has stopped
+}
+
+// rows is rowsOf with one of joinMethods, behind a statement that begins a transaction, if there is one.
+func (s *site) rows(t *testing.T, method int, begin, sql string) string {
+	m := joinMethods[method]
+	rowsOf(t, s.conn, fmt.Sprintf("SET enable_hashjoin = %s; SET enable_mergejoin = %s; SET enable_nestloop = %s", m.hash, m.merge, m.loop))
+	if begin == "" {
+		return rowsOf(t, s.conn, sql)
+	}
+	within := func() string {
+		rowsOf(t, s.conn, begin)
+		defer rowsOf(t, s.conn, "COMMIT")
+		return rowsOf(t, s.conn, sql)
+	}
+	rows := within()
+	if begin == "BEGIN" && strings.HasPrefix(rows, "ERROR 40001") { // an object has left a range that it had read
+		s.moving.Lock()
+		defer s.moving.Unlock()
+		return within()
+	}
+	return rows
+}
+
+// move has objects of all tables move until stop is called.
+func (s *site) move(t *testing.T, seed uint64) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for r := rand.New(rand.NewPCG(seed, 0)); s.partitions > 1 && ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			sql := fmt.Sprintf("MOVE r%d WHERE a = %d TO PARTITION %d", r.IntN(4), r.IntN(5), 1+r.IntN(s.partitions))
+			s.moving.Lock()
+			o, err := run(s.mover, sql)
+			s.moving.Unlock()
+			if err != nil || o.Code != "" {
+				t.Errorf("%s: %v, %v", sql, o, err)
+				return
+			}
+			s.moved += pgconn.NewCommandTag(o.Tag).RowsAffected()
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}

@@ -1,0 +1,51 @@
+package beside
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestJoinMethods holds that joins of tables which are large enough for it are merged, filtered in the partitions, and
+// go over from look-ups to a hash table; and that their rows are those of a plain hash join.
+func TestJoinMethods(t *testing.T) {
+	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	for _, sql := range []string{
+		"CREATE TABLE head (id int PRIMARY KEY, kind int, note text)",
+		"CREATE TABLE line (head bigint, no int, part int, amount numeric, PRIMARY KEY (head, no))",
+		"CREATE TABLE part (id int PRIMARY KEY, name text)",
+		"INSERT INTO head SELECT g, g % 100, 'n' || g FROM generate_series(1, 56000) g WHERE g % 17 <> 0",
+		"INSERT INTO line SELECT g, no, nullif(g * no % 3000, 7), g / 7.0 FROM generate_series(5, 60000, 2) g, generate_series(1, 2) no",
+		"INSERT INTO part SELECT g, 'p' || g % 10 FROM generate_series(1, 3000) g",
+		"ANALYZE",
+	} {
+		if got := rowsOf(t, conn, sql); strings.HasPrefix(got, "ERROR") {
+			t.Fatalf("%s: %s", sql, got)
+		}
+	}
+	const surprise = "generate_series(1, (SELECT 9000)) g" // has more rows than it is taken to have
+	for _, c := range []struct{ plan, query, plain string }{
+		{"Merge Join", "SELECT count(*), sum(amount), max(note) FROM head h JOIN line l ON l.head = h.id AND l.no <= h.kind", ""},
+		{"Merge Left Join", "SELECT count(*), count(amount), sum(amount) FROM head h LEFT JOIN line l ON l.head = h.id", ""},
+		{"Merge Anti Join", "SELECT count(*), sum(id) FROM head h WHERE NOT EXISTS (SELECT FROM line WHERE head = h.id AND part > h.kind)", ""},
+		{"Merge Semi Join", "SELECT count(*), sum(no) FROM line l WHERE EXISTS (SELECT FROM head WHERE id = l.head)", ""},
+		{"in_bloom(l.part", "SELECT count(*), sum(amount) FROM line l JOIN part p ON p.id = l.part WHERE p.name = 'p3'",
+			"SELECT count(*), sum(amount) FROM line l JOIN part p ON p.id = l.part + 0 WHERE p.name = 'p3'"},
+		{"Hash Join After Rows", "SELECT count(*), count(note), max(note) FROM " + surprise + " LEFT JOIN head h ON h.id = g * 7", ""},
+		{"Hash Join After Rows", "SELECT count(*) FROM " + surprise + " WHERE NOT EXISTS (SELECT FROM head WHERE id = g AND kind < 50)", ""},
+	} {
+		for _, memory := range []string{"64MB", "64kB"} {
+			rowsOf(t, conn, "RESET ALL; SET work_mem = '"+memory+"'")
+			got := rowsOf(t, conn, c.query)
+			if plan := rowsOf(t, conn, "EXPLAIN ANALYZE "+c.query); !strings.Contains(plan, c.plan) {
+				t.Errorf("%s has no %s:\n%s", c.query, c.plan, plan)
+			}
+			rowsOf(t, conn, "SET enable_mergejoin = off; SET enable_nestloop = off")
+			if want := rowsOf(t, conn, cmp.Or(c.plain, c.query)); got != want || strings.HasPrefix(got, "ERROR") {
+				t.Errorf("%s in %s:\n%s, and by a hash join\n%s", c.query, memory, got, want)
+			}
+		}
+	}
+}
