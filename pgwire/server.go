@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/socket"
 )
 
 // ErrHangs is returned by Shutdown where a statement does not end though it was cut off. The process can only exit.
@@ -30,6 +31,7 @@ type Server struct {
 	cutOff  context.CancelCauseFunc
 	serving sync.WaitGroup
 	gate    *certs.Gate
+	poller  socket.Poller
 	// heeding is how long Shutdown waits for statements that it has cut off.
 	heeding time.Duration
 

@@ -18,7 +18,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
-	"github.com/ssmr/ssmr/internal/socket"
 )
 
 const (
@@ -39,7 +38,7 @@ var errFinished = errors.New("connection has finished")
 func (s *Server) serve(one *stranger) {
 	nc := one.Conn
 	defer nc.Close()
-	c := newConn(s, socket.Quick(nc))
+	c := newConn(s, s.poller.Quick(nc))
 	defer c.memory.Close()
 	defer c.caught()
 	_ = nc.SetDeadline(time.Now().Add(s.cfg.StartupTimeout))

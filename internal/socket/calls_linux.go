@@ -13,6 +13,9 @@ func Read(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_READ, fd,
 // Write writes to a socket that does not block; the error may be syscall.EAGAIN.
 func Write(fd uintptr, p []byte) (int, error) { return call(syscall.SYS_WRITE, fd, p) }
 
+// yield lets other threads have the processor.
+func yield() { _, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) }
+
 func call(number, fd uintptr, p []byte) (int, error) {
 	for len(p) > 0 {
 		n, _, errno := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))

@@ -2,7 +2,10 @@
 
 package socket
 
-import "syscall"
+import (
+	"runtime"
+	"syscall"
+)
 
 // The race detector learns from the syscall package what happened before what.
 
@@ -20,3 +23,6 @@ func again(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, erro
 		}
 	}
 }
+
+// yield lets others have the processor.
+func yield() { runtime.Gosched() }

@@ -7,4 +7,6 @@
 // that is nearly every read and write: on a node that does nothing else, a fifth of the processor
 // time. But these never block, since sockets are non-blocking and the runtime's poller waits for
 // them. So they need not be announced.
+//
+// A Poller also spares a client that is alone, and on the same machine, the time that it takes to wake the thread that reads.
 package socket

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"syscall"
+	"time"
 )
 
 // conn is a TCP connection. One goroutine reads, and one writes, at a time.
@@ -13,6 +14,10 @@ type conn struct {
 	raw     syscall.RawConn
 	in, out transfer
 	waited  bool // for something to read, since Waited was asked
+
+	poller *Poller   // nil: it is never polled
+	since  time.Time // when the read under way has found nothing, where the connection is alone
+	prompt bool      // the last read was that of a connection alone, and did not wait for long
 }
 
 // transfer is what is being read or written.
@@ -38,7 +43,7 @@ func Quick(c net.Conn) net.Conn {
 	q.in.try = func(fd uintptr) bool {
 		q.in.n, q.in.err = Read(fd, q.in.p)
 		q.waited = q.waited || q.in.err == syscall.EAGAIN
-		return q.in.err != syscall.EAGAIN
+		return q.in.err != syscall.EAGAIN || q.poll(fd)
 	}
 	q.out.try = func(fd uintptr) bool {
 		for q.out.err = nil; q.out.n < len(q.out.p) && q.out.err == nil; {
@@ -57,6 +62,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		return 0, nil
 	}
 	n, err := c.in.run(p, c.raw.Read, "read")
+	c.heard()
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}

@@ -117,3 +117,50 @@ func TestWaited(t *testing.T) {
 		t.Errorf("what was there was waited for: %v", err)
 	}
 }
+
+// A connection is polled while it is the only one in use and is answered at once; deadlines and its end are heeded all the same.
+func TestPolling(t *testing.T) {
+	var p Poller
+	open := func() (*conn, net.Conn) {
+		quick, other := pair(t)
+		q := quick.(*conn)
+		q.poller = &p
+		return q, other
+	}
+	one, toOne := open()
+	two, toTwo := open()
+	hear := func(c *conn, from net.Conn) {
+		t.Helper()
+		if _, err := from.Write([]byte{7}); err != nil {
+			t.Fatal(err)
+		}
+		b := make([]byte, 1)
+		if _, err := c.Read(b); err != nil || b[0] != 7 {
+			t.Fatalf("read %v, %v", b, err)
+		}
+	}
+	for tries := 0; !one.prompt; tries++ {
+		if hear(one, toOne); tries == 1000 {
+			t.Fatal("a connection that is alone, and answered at once, is not polled")
+		}
+	}
+	_ = one.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+	if _, err := one.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("a read that gets nothing: %v", err)
+	}
+	if one.prompt {
+		t.Error("it is polled after it has waited for long")
+	}
+	_ = one.SetReadDeadline(time.Time{})
+	for range 10 {
+		hear(two, toTwo)
+		if hear(one, toOne); one.prompt || two.prompt {
+			t.Fatal("connections that take turns are polled")
+		}
+	}
+	hear(one, toOne)
+	_ = toOne.Close()
+	if _, err := one.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("at the end: %v", err)
+	}
+}
