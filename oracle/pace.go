@@ -7,12 +7,12 @@ import (
 
 // A large group moves in steps. Unless they go at once (Partitions.Transfer), its rows cannot be used until they have arrived. A step takes as
 // many rows as have arrived after stepTime, which its writers may wait: where others keep the machines busy these are fewer, down to
-// what pays for its entries of logs. Where what is ready has to wait for a processor, a pause of up to restFor steps follows, so that others have most of the
-// machines' time.
+// what pays for its entries of logs. Where the processors are busy, a pause of up to restFor steps follows, so that others have most of the
+// machines' time: they lose somewhat more than the share that the steps take, since stores have work with the rows afterwards.
 const (
-	stepTime    = 50 * time.Millisecond
-	restFor     = 4
-	longestRest = restFor * stepTime
+	stepTime    = 25 * time.Millisecond
+	restFor     = 12
+	longestRest = 500 * time.Millisecond
 	leastRows   = 128
 	mostRows    = 1024
 	// leastAtOnce rows take some milliseconds of each replica's time, and nobody has to wait for them.

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"runtime/metrics"
 	"testing"
 	"time"
@@ -68,5 +69,30 @@ func TestCrowdForgets(t *testing.T) {
 	}
 	if busy := new(crowd).look(); busy < 0 || busy > 1 {
 		t.Errorf("this process: %v", busy)
+	}
+}
+
+// TestCrowdSeesOtherProcesses holds that processors which have no time left are busy, whoever uses them.
+func TestCrowdSeesOtherProcesses(t *testing.T) {
+	var c crowd
+	user, idle := 1000, 1_000_000
+	look := func(used, left int) (busy float64) {
+		for range 20 {
+			user, idle = user+used, idle+left
+			busy = c.takeTimes(fmt.Appendf(nil, "cpu  %d 0 5 %d 3 0 1 0 %[1]d 0\ncpu0 1 2 3 4\n", user, idle))
+		}
+		return busy
+	}
+	if busy := look(18, 2); busy != 1 {
+		t.Errorf("nine tenths are used: %v", busy)
+	}
+	if busy := look(15, 5); busy <= 0 || busy >= 1 {
+		t.Errorf("three quarters are used: %v", busy)
+	}
+	if busy := look(10, 10); busy != 0 {
+		t.Errorf("half is used: %v", busy)
+	}
+	if busy := new(crowd).takeTimes(nil); busy != 0 {
+		t.Errorf("nothing is known: %v", busy)
 	}
 }
