@@ -18,7 +18,7 @@ func (m *modification) byQuery(a *assigner, checks []command.RowCheck, rekeys bo
 	if rekeys {
 		set = a.plain()
 	}
-	m.table.Lock = &plan.Lock{Mode: command.ForUpdate}
+	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, Judged: m.binder.merging}
 	if m.kind == command.Update && !rekeys {
 		m.table.Lock.Mode = command.ForNoKeyUpdate
 	}

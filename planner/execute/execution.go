@@ -40,6 +40,7 @@ type Execution struct {
 	held     memory.Hold // by all stages, until Close
 	depth    int         // of the foreign keys that have led to it
 	refills  bool        // it is a part of a schema change (see refill)
+	outdated bool        // a row that it has judged has changed since its snapshot (plan.Lock)
 }
 
 // Start begins to execute a plan. A statement that changes something is carried
@@ -527,8 +528,8 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		e.touch(s.Table, &objects, Touch{Kind: TouchRead})
 	}
 	from := e.snapshotOf(s.Table)
-	if from != nil && s.Lock == nil || s.Joined != nil {
-		objects = e.inSnapshot(s, objects)
+	if from != nil || s.Joined != nil {
+		objects = e.inSnapshot(s.Table, objects)
 	}
 	first, err := s.Limit.Needed(&e.env)
 	if err != nil {

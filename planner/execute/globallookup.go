@@ -117,7 +117,7 @@ func (e *Execution) findInSnapshot(ctx context.Context, t *catalog.Table, column
 		return map[object.ID][]datum.Datum{}, nil
 	}
 	program := keyAnd(t, columns)
-	objects := e.inSnapshot(&plan.Scan{Table: t}, plan.Objects{IDs: ids})
+	objects := e.inSnapshot(t, plan.Objects{IDs: ids})
 	read := command.Read{Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: objects.Spans}
 	scan, err := e.scanHome(t, read, len(program.Project), nil, &objects)
 	if err != nil {

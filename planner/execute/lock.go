@@ -40,6 +40,9 @@ func (t *Transaction) unlockSince(savepoints int) {
 	t.unlockBut(t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 
+// keepLocks has what is locked stay so where the newest savepoint is gone back to.
+func (t *Transaction) keepLocks() { t.locks.savepoints[len(t.locks.savepoints)-1] = len(t.locks.order) }
+
 // unlockBut gives up what was locked since there were so many locks, but for what keep names.
 func (t *Transaction) unlockBut(since int, keep func(object.ID) bool) {
 	l := &t.locks

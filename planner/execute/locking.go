@@ -24,6 +24,9 @@ import (
 // between. With SKIP LOCKED they do not count as read: what a transaction has left
 // out it does not know, and it is not to fail for what others make of it.
 //
+// A statement of READ COMMITTED that has a snapshot searches that, once, also for objects that are named: what
+// has come since would not fit what else it reads.
+//
 // What was locked to be looked at, and is not returned, is given up at once.
 //
 // What the transaction writes while a cursor stands before it the cursor does not show.
@@ -34,7 +37,9 @@ type lockingRows struct {
 	tx      *Transaction
 	s       *plan.Scan
 	objects plan.Objects
-	read    command.Read // with the columns of the key at the end of each row
+	read    command.Read  // with the columns of the key behind those of each row, and the revision where it is judged
+	find    []byte        // the program of search, which take follows
+	from    *KeptSnapshot // what is searched; nil: the newest state
 	width   int
 	first   int64 // the number of rows that are needed; -1: all
 	memory  operator.Memory
@@ -47,12 +52,39 @@ type lockingRows struct {
 func (e *Execution) openLocking(s *plan.Scan, objects plan.Objects, read command.Read, first int64) (operator.Rows, error) {
 	r := &lockingRows{e: e, tx: e.tx, s: s, objects: objects, read: read, first: first, memory: e.run.Memory("FOR UPDATE")}
 	p := s.Program.Program
-	p.Project = withKey(p.Project, s.Table)
+	p.Project, r.from = withKey(p.Project, s.Table), e.snapshotOf(s.Table)
+	if r.judged() {
+		c := &catalog.SystemColumns[catalog.RevisionColumn]
+		p.Project = append(p.Project, expr.NewColumn(len(s.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
+	}
 	r.read.Program, r.read.MaxStaleness, r.width = command.EncodeProgram(&p), 0, len(p.Project)
+	if r.find = r.read.Program; s.Program.Volatile {
+		var err error
+		if p.Filter, err = withoutVolatile(p.Filter); err != nil {
+			return nil, err
+		}
+		r.find = command.EncodeProgram(&p)
+	}
 	if objects.Spans != nil {
 		r.read.Lookup = s.Access.Lookup.Resolve(&e.env)
 	}
 	return r, nil
+}
+
+// judged reports whether rows have to be as the snapshot has them.
+func (r *lockingRows) judged() bool { return r.from != nil && r.s.Lock.Judged }
+
+// withoutVolatile is what can be asked of a filter twice: random() < 0.5 would leave a quarter of the rows.
+func withoutVolatile(filter expr.Expr) (expr.Expr, error) {
+	all := []expr.Expr{filter}
+	if and, ok := filter.(*expr.And); ok {
+		all = slices.Clone(and.Args)
+	}
+	all = slices.DeleteFunc(all, func(x expr.Expr) bool { return x == nil || expr.VolatilityOf(x) == expr.Volatile })
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return expr.NewAnd(all...)
 }
 
 // withKey adds the columns of the key to a projection.
@@ -121,7 +153,7 @@ func (r *lockingRows) fill(ctx context.Context) (err error) {
 	}
 	r.tx.locks.relies = true
 	switch {
-	case r.objects.Spans != nil && r.e.tx != nil && r.s.Lock.Wait != command.LockSkips:
+	case r.objects.Spans != nil && r.e.tx != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
 		return r.confirm(ctx)
 	case r.objects.Spans != nil:
 		return r.search(ctx)
@@ -205,12 +237,24 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 		}
 		found[c.id] = c.row
 	}
-	for _, id := range ids {
-		if err := r.keep(ctx, id, found[id]); err != nil {
+	for _, c := range list {
+		row := found[c.id]
+		if r.judged() && !r.unchanged(c, row) {
+			r.e.outdated, row = true, c.row // the others are locked, too, before the statement is started over
+		}
+		if err := r.keep(ctx, c.id, row); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// unchanged reports whether the row of a judged candidate is under its lock what it was in the snapshot.
+func (r *lockingRows) unchanged(c lockCandidate, locked []datum.Datum) bool {
+	if o := r.tx.print.Object(c.id); o != nil && o.Kind != command.EffectNone {
+		return true // the transaction's own
+	}
+	return locked != nil && locked[r.width-1].Int() == c.row[r.width-1].Int()
 }
 
 // noWait has the error of NOWAIT name the table.
@@ -259,7 +303,7 @@ func (r *lockingRows) firstLimit() int64 {
 // searchOnce is search with a limit for each partition. found is the number of rows that
 // were looked at; seen says that all were.
 func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
-	input, scan, err := r.open(limit)
+	input, scan, err := r.open(r.find, limit)
 	if err != nil {
 		return 0, false, err
 	}
@@ -299,9 +343,9 @@ func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[obj
 
 // open searches the key ranges; limit bounds the rows of each partition. The scan tells
 // the transaction what it has read only when it is adopted.
-func (r *lockingRows) open(limit int64) (operator.Rows, *scanRows, error) {
+func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRows, error) {
 	read := r.read
-	read.Spans, read.Limit = r.objects.Spans, limit
+	read.Program, read.Spans, read.Limit = program, r.objects.Spans, limit
 	order := r.s.Order
 	if !r.s.Program.KeyOrder {
 		order = nil
@@ -310,6 +354,7 @@ func (r *lockingRows) open(limit int64) (operator.Rows, *scanRows, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	scan.from(r.from)
 	scan.draft = true
 	if r.s.Order == nil || order != nil {
 		return scan, scan, nil
@@ -365,7 +410,7 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 
 // confirmOnce searches once. Without missing ids, its rows are the result.
 func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err error) {
-	input, scan, err := r.open(r.first)
+	input, scan, err := r.open(r.read.Program, r.first)
 	if err != nil {
 		return nil, err
 	}

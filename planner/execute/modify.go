@@ -1,16 +1,22 @@
 package execute
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // modify executes UPDATE and DELETE.
 func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 	objects, err := e.objects(m.Access, true)
+	if err == nil && e.snapshotOf(m.Table) != nil {
+		objects, err = e.matchInSnapshot(ctx, m, objects)
+	}
 	if err != nil {
 		return err
 	}
@@ -50,6 +56,46 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 		e.rows = w.output.returning(len(m.Program.Project))
 	}
 	return nil
+}
+
+// matchInSnapshot names those of some objects that a statement of READ COMMITTED finds in the snapshot that its
+// subqueries read. Its filter judges them again under their locks.
+func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.Objects) (found plan.Objects, err error) {
+	if o = e.inSnapshot(m.Table, o); len(o.Spans) == 0 {
+		return found, nil
+	}
+	program := keyAnd(m.Table, nil)
+	if program.Filter, err = withoutVolatile(m.Program.Filter); err != nil {
+		return found, err
+	}
+	read := command.Read{
+		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: m.Access.Lookup.Resolve(&e.env),
+		Program: command.EncodeProgram(&program), Context: e.context(&m.Program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes,
+	}
+	scan, err := e.scanHome(m.Table, read, len(program.Project), nil, &o)
+	if err != nil {
+		return found, err
+	}
+	defer scan.Close()
+	scan.from(e.snapshot)
+	for {
+		row, ok, err := scan.Next(ctx)
+		if err != nil {
+			return found, err
+		}
+		if !ok {
+			found.IDs, err = sorted(ctx, slices.Values(found.IDs), cmp.Compare[object.ID])
+			return found, err
+		}
+		id, err := plan.KeyOf(m.Table, row)
+		if err != nil {
+			return found, err
+		}
+		if err := e.held.Add(ctx, createdBytes+int64(len(id))); err != nil {
+			return found, err
+		}
+		found.IDs = append(found.IDs, id)
+	}
 }
 
 // returnsKeys reports whether partitions have to tell which objects they have deleted or

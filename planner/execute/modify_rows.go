@@ -18,6 +18,10 @@ func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 	if err := found.read(ctx); err != nil {
 		return err
 	}
+	if e.outdated {
+		e.tx.keepLocks() // so the next start finds these rows as they are now
+		return restarts(errConflict(m.Table, &command.Conflict{}))
+	}
 	defer e.present()()
 	return found.write(ctx)
 }

@@ -127,18 +127,18 @@ func (e *Execution) readsByIndex() bool {
 // inSnapshot is what a scan of the transaction's snapshot reads. Objects may have moved
 // since it was taken, and nobody knows any more where they were: they are looked for as
 // ranges are, in their static home or in all partitions.
-func (e *Execution) inSnapshot(s *plan.Scan, o plan.Objects) plan.Objects {
+func (e *Execution) inSnapshot(t *catalog.Table, o plan.Objects) plan.Objects {
 	if len(o.IDs) == 0 {
 		return o
 	}
 	snap := e.x.deps.Catalog.Catalog()
 	together := func(a, b object.ID) bool {
-		if s.Table.Grouped() {
-			return s.Table.DirectoryID(a) == s.Table.DirectoryID(b)
+		if t.Grouped() {
+			return t.DirectoryID(a) == t.DirectoryID(b)
 		}
-		return snap.Home(s.Table, a).Partition == snap.Home(s.Table, b).Partition
+		return snap.Home(t, a).Partition == snap.Home(t, b).Partition
 	}
-	out := plan.Objects{Home: s.Table.Placement.Static || s.Table.Grouped()}
+	out := plan.Objects{Home: t.Placement.Static || t.Grouped()}
 	for _, id := range o.IDs {
 		out.Spans = append(out.Spans, command.Span{Start: id, End: id + "\x00"})
 		out.Home = out.Home && together(id, o.IDs[0])

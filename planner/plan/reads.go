@@ -70,24 +70,38 @@ func (p *Plan) simple(s Stage) bool {
 	return len(p.Subqueries)+len(p.Shared) == 0
 }
 
-// ReadsSeveral reports whether a query has more than one Scan, or one that may be run several
-// times: all that they read has to be of one instant.
+// ReadsSeveral reports whether a statement reads tables more than once, or may do so: all that it
+// reads has to be of one instant.
 func (p *Plan) ReadsSeveral() bool {
 	if x, ok := p.Root.(*Explain); ok {
-		p = x.Plan
+		if _, query := x.Plan.Root.(*Query); query || x.Analyze {
+			p = x.Plan
+		}
 	}
-	q, ok := p.Root.(*Query)
-	if !ok || p.simple(q.Stage) {
+	var source Stage
+	scans := 0
+	switch r := p.Root.(type) {
+	case *Query:
+		source = r.Stage
+	case *Insert:
+		source = r.Source
+	case *ModifyRows:
+		source = r.Source
+	case *Modify:
+		scans = 1
+	default:
 		return false
 	}
-	scans := 0
-	p.eachScan(q.Stage, func(_ *Scan, again bool) {
+	if p.simple(source) {
+		return false
+	}
+	p.eachScan(source, func(_ *Scan, again bool) {
 		scans++
 		if again {
 			scans++
 		}
 	})
-	return scans > 1
+	return scans > 1 || p.Changes()
 }
 
 // Changes reports whether there are statements of WITH that change data.

@@ -53,6 +53,9 @@ type Scan struct {
 type Lock struct {
 	Mode command.RowLock
 	Wait command.LockWait
+	// Judged says that another part of the statement has decided by the same rows, without locks: MERGE chooses
+	// its clauses so. The statement is started over where one has changed since.
+	Judged bool
 }
 
 // Virtual produces the rows of a table in schema ssmr.

@@ -252,3 +252,12 @@ BEGIN;
 LOCK TABLE nowhere;
 ROLLBACK;
 LOCK TABLE account IN NO MODE;
+
+-- A condition with random() is asked once of a row that is found first, and locked then.
+create table drawn (id int primary key);
+insert into drawn select generate_series(1, 2000);
+begin isolation level read committed;
+delete from drawn where random() * id < 0.5 * id and id >= (select min(id) from drawn); select;
+select count(*) between 800 and 1200 from drawn;
+commit;
+drop table drawn;

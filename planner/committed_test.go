@@ -1,0 +1,86 @@
+package planner
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// TestReadCommittedWritesByOneState has another transaction commit before each step of a statement of READ
+// COMMITTED that reads several times and writes: the statement comes before it or behind it, never between its changes.
+func TestReadCommittedWritesByOneState(t *testing.T) {
+	const (
+		family = "SELECT FROM parent WHERE id = 3 FOR UPDATE NOWAIT; INSERT INTO parent VALUES (3, 0); INSERT INTO child VALUES (3, 3)"
+		lock   = "SELECT FROM parent WHERE id = 2 FOR UPDATE NOWAIT; "
+		merge  = "MERGE INTO parent USING (VALUES (2)) s (id) ON parent.id = s.id "
+	)
+	for _, c := range []struct {
+		statement, other string
+		want             []string // the rows of parent
+	}{
+		{"DELETE FROM parent WHERE id <> ALL (ARRAY(SELECT parent FROM child))", family, []string{"1:0 3:0"}},
+		{"DELETE FROM parent WHERE id IN (2, 3) AND id NOT IN (SELECT parent FROM child)", family, []string{"1:0 3:0"}},
+		{"DELETE FROM parent WHERE NOT EXISTS (SELECT FROM child WHERE parent = parent.id)", family, []string{"1:0 3:0"}},
+		{"UPDATE parent SET n = (SELECT count(*) FROM child)", family, []string{"1:1 2:1 3:0", "1:2 2:2 3:2"}},
+		{"INSERT INTO parent SELECT 9, (SELECT count(*) FROM parent) - (SELECT count(*) FROM child)", family, []string{"1:0 2:0 3:0 9:1"}},
+		{`WITH lonely AS (SELECT p.id FROM parent p LEFT JOIN child c ON c.parent = p.id WHERE c.id IS NULL FOR UPDATE OF p)
+			UPDATE parent SET n = 7 FROM lonely WHERE lonely.id = parent.id`, family, []string{"1:0 2:7 3:0"}},
+		{merge + "WHEN MATCHED AND n > 0 THEN UPDATE SET n = n - 1 WHEN MATCHED THEN DELETE",
+			lock + "UPDATE parent SET n = 5 WHERE id = 2", []string{"1:0 2:4"}},
+		{merge + "WHEN MATCHED AND n = 0 THEN UPDATE SET n = n + 1", lock + "UPDATE parent SET n = 5 WHERE id = 2", []string{"1:0 2:5"}},
+		{merge + "WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (s.id, 8)",
+			lock + "DELETE FROM parent WHERE id = 2", []string{"1:0 2:8"}},
+	} {
+		for before := int64(1); ; before++ {
+			got, met := meet(t, c.statement, c.other, before)
+			if !met {
+				break
+			}
+			if !slices.ContainsFunc(c.want, func(want string) bool { return strings.Contains(got, "["+want+"]") }) {
+				t.Errorf("%s\nwith the other before step %d: %s, want one of %q", c.statement, before, got, c.want)
+			}
+		}
+	}
+}
+
+// meet executes a statement in READ COMMITTED, and another transaction before one of its steps. It returns the rows of
+// parent; met is false where there is no such step, or the other would have to wait.
+func meet(t *testing.T, statement, other string, before int64) (rows string, met bool) {
+	w := memory.New(1)
+	b := newBackend(t, w, Config{})
+	x, y := connect(t, b, nil), connect(t, b, nil)
+	x.do(t, `CREATE TABLE parent (id int PRIMARY KEY, n int); CREATE TABLE child (id int PRIMARY KEY, parent int);
+		INSERT INTO parent VALUES (1, 0), (2, 0); INSERT INTO child VALUES (1, 1)`)
+	x.do(t, "BEGIN ISOLATION LEVEL READ COMMITTED")
+	var steps atomic.Int64
+	w.SetHook(func(string, object.PartitionID) error {
+		if steps.Add(1) == before {
+			err := y.query(context.Background(), other)
+			if e := pgerror.As(err); err != nil && (e == nil || e.Code != pgerror.LockNotAvailable) {
+				t.Errorf("%s: %v", other, err)
+			}
+			met = err == nil
+		}
+		return nil
+	})
+	x.do(t, statement)
+	w.SetHook(nil)
+	return x.do(t, "COMMIT; SELECT '[' || string_agg(id || ':' || n, ' ' ORDER BY id) || ']' FROM parent"), met
+}
+
+// TestLockedRowsAreDrawnOnce holds that a condition with random() is asked once of a row, though the row is
+// read before it is locked, and again under its lock.
+func TestLockedRowsAreDrawnOnce(t *testing.T) {
+	x := connect(t, newBackend(t, memory.New(3), Config{}), nil)
+	x.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 2000)")
+	rows := x.do(t, "SELECT 'drawn' FROM t WHERE random() < 0.5 FOR UPDATE SKIP LOCKED")
+	if got := strings.Count(rows, "drawn"); got < 800 || got > 1200 {
+		t.Errorf("%d of 2000 rows", got)
+	}
+}
