@@ -13,6 +13,7 @@ const (
 	Implicit   Context = iota // by an operator or a function
 	Assignment                // by a column that the value is stored in
 	Explicit                  // by CAST
+	Input                     // by a field of a record: a text is read with the modifier, as COPY does
 )
 
 // Cast converts a value to another type, its modifier included.

@@ -16,11 +16,12 @@ const (
 
 // conversion is a way from one type to another.
 type conversion struct {
-	how  how
-	from datum.Type
-	fn   castFunction
-	elem *conversion // byArray
-	to   datum.Type  // of the elements, byArray
+	how   how
+	from  datum.Type
+	fn    castFunction
+	elem  *conversion // byArray
+	to    datum.Type  // of the elements, byArray
+	input bool        // see Input
 }
 
 // castFunction converts a value that is not NULL.
@@ -80,7 +81,8 @@ func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
 	if category(to) == 'S' && from.OID != datum.Void.OID {
 		return c, ctx >= Assignment
 	}
-	return c, ctx == Explicit && category(from) == 'S' && to.OID != datum.Void.OID && to != datum.Unknown
+	c.input = ctx == Input
+	return c, ctx >= Explicit && category(from) == 'S' && to.OID != datum.Void.OID && to != datum.Unknown
 }
 
 // apply converts a value that is not NULL and fits it to the target's modifier.
@@ -108,6 +110,9 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 				if s, err = env.textOf(v, c.from); err != nil {
 					return datum.Datum{}, err
 				}
+			}
+			if c.input {
+				return env.parse(s, to) // '3' is three days to interval day
 			}
 			v, err = env.parse(s, base(to))
 		}

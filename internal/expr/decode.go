@@ -36,7 +36,7 @@ func (r *reader) head(tag byte) func([]Expr) (Expr, error) {
 	case tagCast:
 		ctx := Context(r.byte())
 		t := r.typ()
-		if ctx > Explicit {
+		if ctx > Input {
 			r.fail(malformed())
 		}
 		return over(1, func(k []Expr) (Expr, error) { return storedCast(k[0], t, ctx) })

@@ -27,7 +27,7 @@ func Definition(e Expr, pretty bool, names datum.Names) string {
 func written(e Expr) Expr {
 	for {
 		c, ok := e.(*Cast)
-		if !ok || c.Context == Explicit {
+		if !ok || c.Context >= Explicit {
 			return e
 		}
 		e = c.Arg

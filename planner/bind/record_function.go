@@ -130,11 +130,7 @@ func (f *recordField) of(record expr.Expr) (c scopeColumn, err error) {
 	if err != nil {
 		return c, At(err, f.at)
 	}
-	if expr.CanCoerce(c.x.Type(), f.typ, expr.Assignment) { // a text that is too long is refused, and not cut
-		c.x, err = expr.Coerce(c.x, f.typ, expr.Assignment)
-	} else {
-		c.x, err = expr.NewCast(c.x, f.typ)
-	}
+	c.x, err = expr.Coerce(c.x, f.typ, expr.Input)
 	if err == nil && f.domain != nil {
 		c.x, err = catalog.DomainValue(c.x, f.domain.OID, f.domain.Checks)
 	}

@@ -64,3 +64,10 @@ update pop set name = x.name from json_populate_recordset(null::pop, '[{"id":1,"
 drop table pop;
 drop domain posi;
 drop type em;
+
+-- A field is read with its column's modifier.
+select * from json_to_record('{"a": "3", "b": 2, "c": ["1", "2"], "d": "1:02.34"}') x (a interval day, b interval year, c interval hour[], d interval minute to second(1));
+select * from jsonb_to_recordset('[{"a": "1 2", "b": "1:02:03.46", "c": 1.25}, {}]') x (a interval day to hour, b time(1), c numeric(2, 1));
+select * from json_to_record('{"a": "1"}') x (a bit(3));
+select * from json_to_record('{"a": "1010"}') x (a varbit(3));
+select * from json_to_record('{"a": 100}') x (a numeric(2, 1));
