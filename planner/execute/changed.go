@@ -67,13 +67,22 @@ func (e *Execution) beginAll(ctx context.Context) error {
 	return e.finishChanges(ctx)
 }
 
-// finishChanges carries out the statements of WITH whose rows nobody has read to their end.
+// finishChanges carries out the statements of WITH whose rows nobody has read to their end. Then come the
+// foreign keys of all parts, with their actions.
 func (e *Execution) finishChanges(ctx context.Context) error {
 	for number, s := range e.plan.Shared {
 		if _, changes := s.(*plan.Changed); changes {
 			if err := e.run.Finish(ctx, number); err != nil {
 				return err
 			}
+		}
+	}
+	defer e.present()()
+	unchecked := e.unchecked
+	e.unchecked = nil
+	for _, rows := range unchecked {
+		if err := e.upholdKeys(ctx, rows.of, rows.changes); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -150,6 +150,21 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 			return err
 		}
 	}
+	if e.plan.Changes() && len(c.keys)+len(c.referrers) > 0 { // another part may bring the parent, or take the children away
+		e.unchecked = append(e.unchecked, uncheckedRows{c, changes})
+		return nil
+	}
+	return e.upholdKeys(ctx, c, changes)
+}
+
+// uncheckedRows are changes whose foreign keys wait for the end of the statement.
+type uncheckedRows struct {
+	of      *constraints
+	changes []rowChange
+}
+
+// upholdKeys is uphold of foreign keys: the table's, and those that refer to it.
+func (e *Execution) upholdKeys(ctx context.Context, c *constraints, changes []rowChange) error {
 	if err := e.followParents(ctx, c, changes); err != nil {
 		return err
 	}

@@ -41,6 +41,8 @@ type Execution struct {
 	depth    int         // of the foreign keys that have led to it
 	refills  bool        // it is a part of a schema change (see refill)
 	outdated bool        // a row that it has judged has changed since its snapshot (plan.Lock)
+
+	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH
 }
 
 // Start begins to execute a plan. A statement that changes something is carried
