@@ -2,6 +2,7 @@ package bind
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -16,6 +17,11 @@ const (
 	mergeKey    = " merge key "    // of the row that was met; a number follows
 	mergeClause = " merge clause " // the number of the clause that a row is for, from 1; 0: of none that is MATCHED
 )
+
+// isMergeColumn reports whether a column is one of those beside the source's: they are not a part of its rows.
+func isMergeColumn(name string) bool {
+	return name == mergeNew || name == mergeClause || strings.HasPrefix(name, mergeKey)
+}
 
 // maxMergeClauses bounds the clauses of a MERGE: each is a statement.
 const maxMergeClauses = 64

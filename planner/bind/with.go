@@ -296,6 +296,9 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	for i := range marks.names(marks{q.clause}) { // they are not among those of the step's *
 		r.columns[len(r.columns)-1-i].hidden = r.columns[len(r.columns)-1-i].hidden || q.working
 	}
+	for i := range r.columns {
+		r.columns[i].hidden = r.columns[i].hidden || b.merging && isMergeColumn(r.columns[i].name)
+	}
 	if q.again = q.working; !q.working {
 		q.References++
 	}

@@ -62,3 +62,13 @@ MERGE INTO stock s USING (SELECT 1 AS id) d ON s.id = d.id WHEN NOT MATCHED THEN
 WITH x AS (MERGE INTO stock s USING delivery d ON s.id = d.item WHEN MATCHED THEN DELETE) SELECT 1;
 DROP VIEW stocked;
 DROP TABLE stock, delivery, shelf, loose;
+
+-- A row of the source is that alone. Foreign keys see what all clauses have written.
+CREATE TABLE mrow (id int PRIMARY KEY, w text, p int REFERENCES mrow);
+INSERT INTO mrow VALUES (1);
+MERGE INTO mrow USING (VALUES (1, 'a'), (2, NULL)) s (i, x) ON id = i
+  WHEN MATCHED THEN UPDATE SET w = to_jsonb(s)::text || row(s.*)::text, p = 2 WHEN NOT MATCHED THEN INSERT VALUES (i, s::text);
+MERGE INTO mrow USING (SELECT NULL::int AS i) s ON id = i WHEN NOT MATCHED AND s IS NULL THEN INSERT VALUES (3);
+MERGE INTO mrow USING (SELECT 4 AS i, 'all' AS x) s ON id = i WHEN NOT MATCHED THEN INSERT (id, w) VALUES (i, (SELECT row_to_json(s)));
+SELECT * FROM mrow ORDER BY id;
+DROP TABLE mrow;
