@@ -68,7 +68,7 @@ func (e *Execution) beginAll(ctx context.Context) error {
 }
 
 // finishChanges carries out the statements of WITH whose rows nobody has read to their end. Then come the
-// foreign keys of all parts, with their actions.
+// foreign keys of all parts, with their actions, and the unique constraints that are deferrable.
 func (e *Execution) finishChanges(ctx context.Context) error {
 	for number, s := range e.plan.Shared {
 		if _, changes := s.(*plan.Changed); changes {
@@ -85,7 +85,10 @@ func (e *Execution) finishChanges(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	if !e.plan.Changes() {
+		return nil
+	}
+	return e.tx.checkDeferred(ctx, false)
 }
 
 // present has reads see the newest state, until what it returns is called.

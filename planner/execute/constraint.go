@@ -143,7 +143,7 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 	}
 	for _, x := range c.indexes {
 		keep := e.keepEntries
-		if e.tx.defers(x.OID, x.Deferrable, x.Deferred) {
+		if e.tx.defers(x.OID, x.Deferrable, x.Deferred) || x.Deferrable && e.plan.Changes() {
 			keep = e.deferEntries
 		}
 		if err := keep(ctx, c.table, x, changes); err != nil {

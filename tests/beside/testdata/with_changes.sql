@@ -83,3 +83,17 @@ SELECT * FROM wp ORDER BY id;
 SELECT * FROM wc ORDER BY id;
 SELECT * FROM wd ORDER BY id;
 DROP TABLE wr, wd, wc, wp;
+
+-- So are unique constraints that are deferrable.
+CREATE TABLE wu (id int PRIMARY KEY, u int UNIQUE DEFERRABLE);
+INSERT INTO wu VALUES (1, 1), (2, 2);
+WITH a AS (UPDATE wu SET u = 2 WHERE id = 1) UPDATE wu SET u = 1 WHERE id = 2;
+BEGIN;
+SAVEPOINT s;
+WITH a AS (UPDATE wu SET u = 7 WHERE id = 1) UPDATE wu SET u = 7 WHERE id = 2;
+ROLLBACK TO s;
+WITH a AS (DELETE FROM wu WHERE id = 1) INSERT INTO wu VALUES (3, 2);
+SELECT id FROM wu WHERE u = 2;
+COMMIT;
+SELECT * FROM wu ORDER BY id;
+DROP TABLE wu;
