@@ -37,7 +37,7 @@ func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *comman
 	if err := c.noteLock(owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, owner)
+	ctx, stop := c.watchDeadlock(ctx, owner, false)
 	defer stop()
 	chunk, err := c.readAnywhere(ctx, p, q, l)
 	if d := deadlockOf(ctx, err); d != nil {

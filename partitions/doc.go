@@ -90,7 +90,8 @@
 // of the rest.
 //
 // A session that waits for itself is found by the leader after some 50 ms, over several groups
-// by its own node after 100 ms: one in the circle is told 40P01.
+// by its own node after 100 ms: one in the circle is told 40P01. A statement by itself that locks several groups
+// looks after 5 ms, and gives way: it starts over, and no client is told. After four times it is older than all.
 //
 // # Leadership
 //

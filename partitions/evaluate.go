@@ -206,7 +206,7 @@ func (c *Client) evaluateLocked(ctx context.Context, p object.PartitionID, e *co
 	if err := c.noteLock(owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, owner)
+	ctx, stop := c.watchDeadlock(ctx, owner, false)
 	defer stop()
 	answer, err := c.evaluate(ctx, p, e)
 	if d := deadlockOf(ctx, err); d != nil {

@@ -18,6 +18,9 @@ import (
 // asked whether the transaction waits for itself. (Its own leader looks before.)
 const deadlockAfterApart = 100 * time.Millisecond
 
+// yieldAfter is deadlockAfterApart for who yields: who gives way in any circle, since it loses nothing by that.
+const yieldAfter = 5 * time.Millisecond
+
 // sessions are the transactions of this node's sessions that may hold locks, and
 // where.
 type sessions struct {
@@ -31,8 +34,16 @@ func (c *Client) nextTransaction() object.TransactionID {
 
 // NewTransaction names a session's transaction, for Lock. Partitions keep its locks
 // until Unlock, which has to be called.
-func (c *Client) NewTransaction() object.TransactionID {
+func (c *Client) NewTransaction() object.TransactionID { return c.newOwner(false) }
+
+// seniorBit in the number of a transaction makes it older than all without it: they give way in a circle.
+const seniorBit = 1 << 63
+
+func (c *Client) newOwner(senior bool) object.TransactionID {
 	id := c.nextTransaction()
+	if senior {
+		id.Sequence |= seniorBit
+	}
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
 	c.sessions.locked[id.Sequence] = nil
@@ -130,10 +141,14 @@ func (c *Client) unlocked(owner object.TransactionID, participants []object.Part
 // leader. It waits until ctx ends, where it is to wait; where the session would wait for itself
 // the answer is 40P01. Whatever the answer, there may be locks until Unlock.
 func (c *Client) Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockAnswer, error) {
+	return c.lock(ctx, p, l, false)
+}
+
+func (c *Client) lock(ctx context.Context, p object.PartitionID, l *command.LockRequest, yields bool) (*command.LockAnswer, error) {
 	if err := c.noteLock(l.Owner, p); err != nil {
 		return nil, err
 	}
-	ctx, stop := c.watchDeadlock(ctx, l.Owner)
+	ctx, stop := c.watchDeadlock(ctx, l.Owner, yields)
 	defer stop()
 	a, err := answer(ctx, c, p, question[command.LockAnswer]{
 		method: methodLock,
@@ -153,12 +168,16 @@ func (c *Client) Lock(ctx context.Context, p object.PartitionID, l *command.Lock
 // watchDeadlock looks, until stop is called, whether a transaction waits for itself over
 // several groups. If it does, and is the one that has to give way, the context that it returns
 // ends: see deadlockOf.
-func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID) (watched context.Context, stop func()) {
+func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, yields bool) (watched context.Context, stop func()) {
 	watched, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(deadlockAfterApart, func() {
+	after := deadlockAfterApart
+	if yields {
+		after = yieldAfter
+	}
+	timer := time.AfterFunc(after, func() {
 		c.startBackground(func() {
-			for pause := deadlockAfterApart; watched.Err() == nil && c.apart(); pause = min(2*pause, deadlockAfterMost) {
-				if e := c.deadlocked(watched, owner); e != nil {
+			for pause := after; watched.Err() == nil && c.apart(); pause = min(2*pause, deadlockAfterMost) {
+				if e := c.deadlocked(watched, owner, yields); e != nil {
 					cancel(e)
 					return
 				}
@@ -195,10 +214,10 @@ func (c *Client) apart() bool {
 }
 
 // deadlocked returns an error where a transaction waits, over others, for itself, and has to
-// give way: of those in the circle, the one that began last does.
-func (c *Client) deadlocked(ctx context.Context, owner object.TransactionID) *pgerror.Error {
+// give way: of those in the circle, the one that began last does, and one that yields.
+func (c *Client) deadlocked(ctx context.Context, owner object.TransactionID, yields bool) *pgerror.Error {
 	way := circle(c.waits(ctx), owner)
-	if len(way) == 0 || slices.ContainsFunc(way, func(w locks.Wait) bool { return later(w.Waiter, owner) }) {
+	if len(way) == 0 || !yields && slices.ContainsFunc(way, func(w locks.Wait) bool { return later(w.Waiter, owner) }) {
 		return nil // there is none, or another gives way
 	}
 	return errDeadlock(way)
@@ -321,7 +340,7 @@ func (s *Service) handleUnlock(_ context.Context, _ object.NodeID, req []byte) (
 // then in some way that all nodes agree on.
 func later(a, b object.TransactionID) bool {
 	if a.Sequence != b.Sequence {
-		return a.Sequence > b.Sequence
+		return a.Sequence^seniorBit > b.Sequence^seniorBit
 	}
 	if a.Node != b.Node {
 		return a.Node > b.Node

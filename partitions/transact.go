@@ -19,6 +19,9 @@ const (
 	// waits for locks, before they are asked one after another and wait. (With 64 clients
 	// on 10 objects, 2 give half of the throughput that 1 gives.)
 	hastyAttempts = 1
+	// maxYields is how often a statement that locks several groups gives way to sessions in a circle, whatever their age.
+	// Then they do: it would wait for ever where new ones come all the time.
+	maxYields = 4
 	// hastyTime is for how long one that is refused as Busy tries.
 	hastyTime = time.Second
 	// retriesMost is for how long what has no deadline of its own is attempted again.
@@ -130,11 +133,11 @@ type heldLocks struct {
 // take locks, in ascending order of partitions. Where the transaction would wait for itself, and
 // has nothing but what was taken here, it starts over.
 func (h *heldLocks) take(ctx context.Context, parts []command.Share) error {
-	for {
+	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
-			h.owner, h.own = h.c.NewTransaction(), true
+			h.owner, h.own = h.c.newOwner(tries >= maxYields), true
 		}
-		failure, err := h.takeAll(ctx, parts)
+		failure, err := h.takeAll(ctx, parts, h.own && tries < maxYields)
 		if err != nil || failure == nil {
 			return err
 		}
@@ -146,7 +149,7 @@ func (h *heldLocks) take(ctx context.Context, parts []command.Share) error {
 	}
 }
 
-func (h *heldLocks) takeAll(ctx context.Context, parts []command.Share) (*pgerror.Error, error) {
+func (h *heldLocks) takeAll(ctx context.Context, parts []command.Share, yields bool) (*pgerror.Error, error) {
 	order := slices.Clone(parts)
 	slices.SortFunc(order, func(a, b command.Share) int { return int(a.Partition) - int(b.Partition) })
 	for i := range order {
@@ -155,9 +158,9 @@ func (h *heldLocks) takeAll(ctx context.Context, parts []command.Share) (*pgerro
 		if len(needed.IDs)+len(needed.Spans) == 0 {
 			continue
 		}
-		answer, err := h.c.Lock(ctx, order[i].Partition, &command.LockRequest{
+		answer, err := h.c.lock(ctx, order[i].Partition, &command.LockRequest{
 			Owner: h.owner, Mode: command.ForUpdate, IDs: needed.IDs, Spans: needed.Spans,
-		})
+		}, yields)
 		if err != nil {
 			if ctx.Err() != nil {
 				return nil, h.c.notExecuted(ctx, order[i].Partition)

@@ -470,6 +470,32 @@ func TestDeadlock(t *testing.T) {
 	nothingLeft(t, nodes, 2)
 }
 
+// A statement that has yielded too often wins a circle over several groups, though it began later.
+// Until then it gives way, also where it is the older one.
+func TestWhoGivesWay(t *testing.T) {
+	nodes := newClusterOf(t, 1, 2, nil)
+	c := nodes[0].client
+	fill(t, c, 2, 1)
+	for _, yields := range []bool{false, true} {
+		loser, winner := c.newOwner(yields), c.newOwner(true)
+		mustLock(t, c, loser, 1, 1000)
+		mustLock(t, c, winner, 2, 2000)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			if a, err := c.lock(testContext(t), 2, lockOf(loser, 2000), yields); err != nil || a.Err == nil || a.Err.Code != pgerror.DeadlockDetected {
+				t.Errorf("yields %v: who should give way is told %v %+v", yields, err, a)
+			}
+			c.Unlock(loser)
+		})
+		if a, err := c.Lock(testContext(t), 1, lockOf(winner, 1000)); err != nil || a.Err != nil {
+			t.Errorf("yields %v: who should go on is told %v %+v", yields, err, a)
+		}
+		c.Unlock(winner)
+		wg.Wait()
+	}
+	nothingLeft(t, nodes, 2)
+}
+
 // lateAnswers is a network that keeps what it was answered for a while.
 type lateAnswers struct {
 	Network
