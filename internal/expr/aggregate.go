@@ -2,6 +2,7 @@ package expr
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -143,7 +144,12 @@ func (a *Aggregate) Type() datum.Type { return a.Typ }
 
 // PartialWidth is the number of values of a partial state; 0 where the aggregate
 // cannot be merged from partial states, so that one reader must see all rows.
-func (a *Aggregate) PartialWidth() int { return len(a.PartialTypes()) }
+func (a *Aggregate) PartialWidth() int {
+	if a.Ordered() || a.Fn.partial == "" {
+		return 0
+	}
+	return strings.Count(a.Fn.partial, ",") + 1
+}
 
 // PartialTypes returns the types of the values of a partial state.
 func (a *Aggregate) PartialTypes() []datum.Type {
