@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -213,7 +214,7 @@ func (s *Session) planShape(ctx context.Context, st *statement) {
 	if f == nil || st.deferred || !st.plan.Cacheable {
 		return
 	}
-	if len(f.parameters) == 0 {
+	if len(f.parameters) == 0 || s.filtersMany(ctx, st.plan) {
 		return
 	}
 	plans, key := s.backend.plans, f.key(st.settings)
@@ -223,6 +224,22 @@ func (s *Session) planShape(ctx context.Context, st *statement) {
 	if p := s.template(ctx, st); p == nil || !plans.put(key, p) {
 		plans.know(&shaped{shape: f.shape, parameters: []parameter{}})
 	}
+}
+
+// manyRows is from how many rows on it takes longer to judge them than to plan a statement.
+const manyRows = 10_000
+
+// filtersMany reports whether a query judges all rows of a large table. It is better planned with its literals: what follows from
+// them alone is computed once, and what several conditions have in common is seen.
+func (s *Session) filtersMany(ctx context.Context, p *plan.Plan) bool {
+	q, ok := p.Root.(*plan.Query)
+	return ok && slices.ContainsFunc(p.Scans(q.Stage), func(scan *plan.Scan) bool {
+		if a := scan.Access; !a.All || a.Lookup != nil || a.Entries != nil || scan.Program.Filter == nil || scan.Limit != nil {
+			return false
+		}
+		rows, _ := s.backend.tableRows(ctx, scan.Table)
+		return rows >= manyRows
+	})
 }
 
 // template makes the plan that the statements of st's shape share; nil if there is none.

@@ -272,3 +272,28 @@ func TestSharedPlanThatIsOld(t *testing.T) {
 		t.Errorf("there is %s", out)
 	}
 }
+
+// TestLargeScansHaveTheirOwnPlans holds that statements which judge all rows of a large table are planned with their literals, and
+// that those which find a few rows of it share a plan.
+func TestLargeScansHaveTheirOwnPlans(t *testing.T) {
+	b := newBackend(t, memory.New(4), Config{})
+	c := connect(t, b, nil)
+	run := func(format string) {
+		t.Helper()
+		for i := range 3 {
+			if err := c.query(context.Background(), fmt.Sprintf(format, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	load := fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n numeric); INSERT INTO t SELECT g, g FROM generate_series(1, %d) g", manyRows)
+	if err := c.query(context.Background(), load); err != nil {
+		t.Fatal(err)
+	}
+	if run("SELECT id FROM t WHERE n < %d"); plansOfShapes(b.plans) != 0 {
+		t.Error("scans share a plan")
+	}
+	if run("SELECT n FROM t WHERE id = %d"); plansOfShapes(b.plans) != 1 {
+		t.Error("reads by key share no plan")
+	}
+}
