@@ -123,15 +123,15 @@ func (p *part) cond(conds []condition) (expr.Expr, error) {
 // independent joins two parts that do not know each other's rows, by the pairs of equal keys in the conditions.
 func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []condition) (*plan.Join, error) {
 	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
-	var equal, rest []condition
-	var keys []expr.Expr // the left ones, by the ids of their columns
+	var rest []condition
+	var keys []joinKey
 	for _, c := range on {
 		l, r := j.equalSides(c, left.of, right.of)
 		if l == nil || j.planner.Disabled.onlyLoops() {
 			rest = append(rest, c)
 			continue
 		}
-		equal, keys = append(equal, c), append(keys, l)
+		keys = append(keys, joinKey{c, l})
 		l, err := left.over(l)
 		if err != nil {
 			return nil, err
@@ -150,11 +150,11 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 	if mayMerge && off.HashJoin && (mergeScans(s) || mergeSorted(s)) {
 		return s, nil
 	}
-	err = j.filterKeys(s, keys, left, right, j.joinedRows(kind, left.rows, right.rows, equal))
-	if s.Filter == nil && mayMerge && right.rows >= manyKept {
-		mergeScans(s)
+	filter := j.bestFilter(kind, keys, left, right)
+	if (filter == nil || !filter.expected) && mayMerge && right.rows >= manyKept && mergeScans(s) || filter == nil {
+		return s, nil
 	}
-	return s, err
+	return s, j.planner.addFilter(s, keys, filter)
 }
 
 // equalSides are the sides of an equality between two parts, in one type; nil where it is none.

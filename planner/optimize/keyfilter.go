@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -8,9 +10,11 @@ import (
 )
 
 const (
-	// manyFiltered is from how many rows on it pays to send partitions a filter.
+	// manyFiltered is from how many rows on it pays to send partitions a filter that is expected to leave out most of them, and
+	// manyTried from how many on it pays to be ready for one that is not.
 	manyFiltered = 2000
-	// filteredShare is the share of the left rows that may have a match for it to pay.
+	manyTried    = 50_000
+	// filteredShare is the share of the left rows that may have a match for a filter to pay.
 	filteredShare = 0.5
 )
 
@@ -22,26 +26,48 @@ type source struct {
 	rows  float64
 }
 
-// filterKeys gives a hash join a semi-join filter, where that should spare many rows the way from their partitions. keys are the left
-// ones, by the ids of their columns; rows is how many pairs should have equal keys.
-func (j *joining) filterKeys(s *plan.Join, keys []expr.Expr, left, right *part, rows float64) error {
-	if s.Kind != plan.InnerJoin && s.Kind != plan.SemiJoin || rows >= left.rows*filteredShare || right.rows > expr.MaxBloomValues {
+// joinKey is a pair of keys of a join.
+type joinKey struct {
+	cond condition
+	left expr.Expr // by the ids of its columns
+}
+
+// keyFilter is a semi-join filter that a join could have.
+type keyFilter struct {
+	key      int
+	from     source
+	most     float64 // right rows up to which it pays
+	expected bool    // there should be no more
+}
+
+// bestFilter finds the semi-join filter that leaves out the most rows; nil where none is worth it.
+func (j *joining) bestFilter(kind plan.JoinKind, keys []joinKey, left, right *part) (best *keyFilter) {
+	if kind != plan.InnerJoin && kind != plan.SemiJoin {
 		return nil
 	}
 	for i, key := range keys {
-		if keptColumn(key) == nil { // it could fail, or be something for the NULLs of an outer join
+		if keptColumn(key.left) == nil { // it could fail, or be something for the NULLs of an outer join
 			continue
 		}
-		of := j.condition(key).of
-		for _, from := range left.sources {
-			if from.rows >= manyFiltered && of.within(from.of) {
-				s.Filter = &plan.KeyFilter{Key: i, Param: j.planner.Outer(datum.Bytea)}
-				j.planner.filters = append(j.planner.filters, s.Filter.Param)
-				return from.filter(key, s.Filter.Param)
-			}
+		of := j.condition(key.left).of
+		at := slices.IndexFunc(left.sources, func(s source) bool { return of.within(s.of) })
+		if at < 0 {
+			continue
+		}
+		f := &keyFilter{key: i, from: left.sources[at], most: min(filteredShare/j.matching([]condition{key.cond}), expr.MaxBloomValues)}
+		f.expected = right.rows < f.most
+		if (f.expected && f.from.rows >= manyFiltered || f.from.rows >= manyTried) && (best == nil || f.most > best.most) {
+			best = f
 		}
 	}
-	return nil
+	return best
+}
+
+// addFilter gives a hash join a semi-join filter.
+func (p *Planner) addFilter(s *plan.Join, keys []joinKey, f *keyFilter) error {
+	s.Filter = &plan.KeyFilter{Key: f.key, Most: int(f.most), Param: p.Outer(datum.Bytea)}
+	p.filters = append(p.filters, s.Filter.Param)
+	return f.from.filter(keys[f.key].left, s.Filter.Param)
 }
 
 // filter has partitions leave out the rows whose key is not in a Bloom filter.

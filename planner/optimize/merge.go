@@ -31,10 +31,11 @@ func mergeScans(s *plan.Join) bool {
 		}
 	}
 	slices.SortStableFunc(pairs, func(a, b pair) int { return cmp.Compare(a.place, b.place) })
-	for i, p := range pairs {
-		s.LeftKeys[i], s.RightKeys[i] = p.left, p.right
+	var leftKeys, rightKeys []expr.Expr
+	for _, p := range pairs {
+		leftKeys, rightKeys = append(leftKeys, p.left), append(rightKeys, p.right)
 	}
-	scans, orders := []*plan.Scan{left, right}, [][]command.Order{orderOf(s.LeftKeys), orderOf(s.RightKeys)}
+	scans, orders := []*plan.Scan{left, right}, [][]command.Order{orderOf(leftKeys), orderOf(rightKeys)}
 	for i, scan := range scans {
 		if _, ok := keyOrder(scan, orders[i]); !ok || orders[i] == nil {
 			return false
@@ -43,7 +44,7 @@ func mergeScans(s *plan.Join) bool {
 	for i, scan := range scans {
 		scan.Program.OrderBy, scan.Program.KeyOrder, scan.Order = orders[i], true, orders[i]
 	}
-	s.Sorted = true
+	s.LeftKeys, s.RightKeys, s.Sorted = leftKeys, rightKeys, true
 	return true
 }
 

@@ -63,6 +63,8 @@ type WholeSide struct {
 // KeyFilter is a semi-join filter: partitions leave out rows of the left side whose key no right row has.
 type KeyFilter struct {
 	Key int // which of the join's keys
+	// Most is how many right rows there may be for it to be made: it would leave out too few otherwise.
+	Most int
 	// Param is the expr.Bloom of the right side's values. A Scan of the left side has it among its Filters.
 	Param *expr.Param
 }

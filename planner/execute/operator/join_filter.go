@@ -20,7 +20,7 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 	if r.lefts = (&allLefts{begun: true}); fits && len(r.right.entries) == 0 {
 		return nil, false, nil
 	}
-	if fits && len(r.right.entries) <= expr.MaxBloomValues {
+	if fits && len(r.right.entries) <= r.plan.Filter.Most {
 		if err := r.makeFilter(ctx); err != nil {
 			return nil, false, err
 		}
