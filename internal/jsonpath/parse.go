@@ -15,11 +15,16 @@ const maxDepth = 500
 // maxLength bounds the bytes of a path.
 const maxLength = 1 << 20
 
+// maxRegexes bounds the regular expressions of a path together, in bytes and instructions, and regexCost more for each:
+// nothing interrupts who reads a path.
+const maxRegexes, regexCost = 32 << 10, 32
+
 type parser struct {
 	lexer
 	depth      int
 	filters    int // that are open: @ has a meaning in them
 	subscripts int // that are open: last has a meaning in them
+	regexes    int // see maxRegexes
 }
 
 // Parse reads a path. What is wrong is 42601, or 22P02.
@@ -204,10 +209,17 @@ func (p *parser) pattern(n *Node) error {
 		}
 	}
 	flags, err := RegexFlags(n.Flags)
-	if err == nil {
-		_, err = regex.Compile(n.Text, flags)
+	if err != nil {
+		return err
 	}
-	return err
+	re, err := regex.Compile(n.Text, flags)
+	if err != nil {
+		return err
+	}
+	if p.regexes += regexCost + len(n.Text) + re.Size(); p.regexes > maxRegexes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "the regular expressions of a path are too complex")
+	}
+	return nil
 }
 
 // RegexFlags are those of XQuery as package regex has them.

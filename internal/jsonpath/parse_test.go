@@ -1,6 +1,9 @@
 package jsonpath
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // FuzzParse: no text ends the process, and what is written is read as the same.
 func FuzzParse(f *testing.F) {
@@ -22,4 +25,15 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("%q is written %q, and that %q", s, written, twice)
 		}
 	})
+}
+
+// TestRegexesAreBounded: a path has as many regular expressions as can be compiled in a moment.
+func TestRegexesAreBounded(t *testing.T) {
+	const filter = ` ? (@ like_regex "(a{200}){4}")`
+	if _, err := Parse("$" + strings.Repeat(filter, 10)); err != nil {
+		t.Error(err)
+	}
+	if _, err := Parse("$" + strings.Repeat(filter, 100)); err == nil {
+		t.Error("a hundred large ones are read")
+	}
 }
