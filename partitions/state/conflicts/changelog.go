@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// maxLogged bounds the changes that a ChangeLog keeps.
-const maxLogged = 1 << 14
+// maxLogged bounds the changes that a ChangeLog keeps, and maxLoggedBytes their ids.
+const maxLogged, maxLoggedBytes = 1 << 14, 4 << 20
 
 // ChangeLog tells which objects the last log entries have changed. So a transaction that has read many
 // objects need not have all of them compared to learn that they are as they were. It is kept in memory, and
@@ -18,6 +18,7 @@ type ChangeLog struct {
 	// list has all changes by entries behind since, in their order: a ring from first on when it is full.
 	list   []changedObject
 	first  int
+	bytes  int // of the ids
 	since  uint64
 	opened bool // since is known
 }
@@ -31,7 +32,7 @@ type changedObject struct {
 func (l *ChangeLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list, l.first, l.since, l.opened = nil, 0, 0, false
+	l.list, l.first, l.bytes, l.since, l.opened = nil, 0, 0, 0, false
 }
 
 // Open says that the state has all entries up to one. Once it is open that says nothing new.
@@ -47,7 +48,13 @@ func (l *ChangeLog) Open(entry uint64) {
 func (l *ChangeLog) ChangedAll(entry uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.list, l.first, l.since = l.list[:0], 0, entry
+	l.forget(entry)
+}
+
+// forget forgets what entries up to one have changed. mu is held.
+func (l *ChangeLog) forget(entry uint64) {
+	clear(l.list)
+	l.list, l.first, l.bytes, l.since = l.list[:0], 0, 0, entry
 }
 
 // ChangedTable notes that an entry may have changed what any object of a table is, or of the groups of that
@@ -69,11 +76,16 @@ func (l *ChangeLog) Changed(entry uint64, ids ...object.ID) {
 
 // add adds a change. mu is held.
 func (l *ChangeLog) add(c changedObject) {
+	if l.bytes += len(c.id); l.bytes > maxLoggedBytes {
+		l.forget(c.entry)
+		return
+	}
 	if len(l.list) < maxLogged {
 		l.list = append(l.list, c)
 		return
 	}
 	l.since = l.list[l.first].entry // others of that entry may be in the list still
+	l.bytes -= len(l.list[l.first].id)
 	l.list[l.first] = c
 	l.first = (l.first + 1) % maxLogged
 }

@@ -62,3 +62,20 @@ func TestUntouched(t *testing.T) {
 		t.Error("wrong about many changes")
 	}
 }
+
+// TestLongIDs guards the bound of bytes, and that what it drops is missed.
+func TestLongIDs(t *testing.T) {
+	var l ChangeLog
+	l.Open(0)
+	id := object.NewID(table, make([]byte, 16<<10))
+	last := uint64(3*maxLoggedBytes/len(id)) / 2
+	for entry := range last {
+		l.Changed(entry+1, id)
+	}
+	for entry := range last {
+		ids, known := l.After(entry, maxLogged)
+		if known && (len(ids) != int(last-entry) || len(ids)*len(id) > maxLoggedBytes) || !known && entry == last-1 {
+			t.Fatalf("behind entry %d of %d: %d ids, known: %v", entry, last, len(ids), known)
+		}
+	}
+}
