@@ -20,7 +20,7 @@ type compiledPath struct {
 
 // pathFor reads a path, or takes the one that the call saw last.
 func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
-	if p := c.compiled.Load(); p != nil && p.path != nil && p.path.source == source {
+	if p := c.kept(); p != nil && p.path != nil && p.path.source == source {
 		return p.path, nil
 	}
 	if err := env.Spend(regexCompileWork * int64(len(source))); err != nil {
@@ -34,7 +34,7 @@ func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
 	if err := p.compile(path.Root); err != nil {
 		return nil, err
 	}
-	c.compiled.Store(&pattern{path: p})
+	c.keep(&pattern{source: p.source, path: p})
 	return p, nil
 }
 

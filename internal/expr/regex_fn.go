@@ -21,7 +21,7 @@ func (w regexWork) Index(s, sub string) int { return w.find(s, sub) }
 
 // regexFor compiles a pattern, or takes the one that the call saw last.
 func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
-	if p := c.compiled.Load(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
+	if p := c.kept(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
 		return p.regex, nil
 	}
 	re, err := regex.Compile(source, flags)
@@ -31,7 +31,7 @@ func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 	if err := env.Spend(regexCompileWork * int64(len(source)+re.Size())); err != nil {
 		return nil, err
 	}
-	c.compiled.Store(&pattern{source: strings.Clone(source), flags: strings.Clone(flags), regex: re})
+	c.keep(&pattern{source: strings.Clone(source), flags: strings.Clone(flags), regex: re})
 	return re, nil
 }
 
@@ -457,13 +457,4 @@ func similarEscape(env *Env, a, esc datum.Datum) (datum.Datum, error) {
 
 func similarEscape1(env *Env, a datum.Datum) (datum.Datum, error) {
 	return similarEscape(env, a, datum.NewText("\\"))
-}
-
-// pattern is a compiled regular expression, jsonpath or template. A call keeps the one that it saw last:
-// patterns are nearly always constant.
-type pattern struct {
-	source, flags string
-	regex         *regex.Regexp
-	path          *compiledPath
-	template      any // see templateOf
 }

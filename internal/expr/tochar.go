@@ -22,7 +22,7 @@ type dateTemplate struct {
 
 // templateOf parses a template of dates or numbers, or takes the one that the call saw last.
 func templateOf[T any](c *Call, source string, parse func(string) (*T, error)) (*T, error) {
-	if p := c.compiled.Load(); p != nil && p.source == source {
+	if p := c.kept(); p != nil && p.source == source {
 		if t, ok := p.template.(*T); ok {
 			return t, nil
 		}
@@ -35,7 +35,7 @@ func templateOf[T any](c *Call, source string, parse func(string) (*T, error)) (
 	if err != nil {
 		return nil, err
 	}
-	c.compiled.Store(&pattern{source: source, template: t})
+	c.keep(&pattern{source: source, template: t})
 	return t, nil
 }
 

@@ -2,6 +2,7 @@ package regex
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -16,6 +17,8 @@ type Regexp struct {
 	fold   bool
 	prefix string    // of all matches
 	idle   sync.Pool // of *search
+	// idleBytes is about the most that a search in idle has learned.
+	idleBytes atomic.Int64
 }
 
 // maxGroups bounds the matches of one call times what each of them captures.
@@ -23,6 +26,12 @@ const maxGroups = 1 << 20
 
 // Size is how many instructions the expression is compiled to.
 func (re *Regexp) Size() int { return re.size }
+
+// instructionBytes is about the memory of an instruction, with its places in a search.
+const instructionBytes = 64
+
+// Bytes is about the memory that the expression takes, with what searches have learned of it.
+func (re *Regexp) Bytes() int64 { return instructionBytes*int64(re.size) + re.idleBytes.Load() }
 
 // Matches reports whether a text has a match.
 func (re *Regexp) Matches(work Work, s string) (bool, error) {

@@ -42,6 +42,9 @@ func (m *search) end() {
 	}
 	if size <= maxIdle && m.err == nil {
 		m.work, m.text, m.spans, m.cursors = nil, "", nil, nil
+		if int64(size) > m.re.idleBytes.Load() {
+			m.re.idleBytes.Store(int64(size))
+		}
 		m.re.idle.Put(m)
 	}
 }
