@@ -15,9 +15,9 @@ type In struct {
 	Eq   *Overload
 	Not  bool
 
-	deep int
-	eq   *Call
-	set  *constSet // of List, where that is possible
+	ext extent
+	eq  *Call
+	set *constSet // of List, where that is possible
 }
 
 // AnyAll is Left op ANY (array), or ALL.
@@ -26,7 +26,7 @@ type AnyAll struct {
 	Fn          *Overload
 	Op          string
 	All         bool
-	deep        int
+	ext         extent
 	call        *Call
 	search      bool // the array's set can answer
 }
@@ -35,7 +35,7 @@ type AnyAll struct {
 type ArrayExpr struct {
 	Elems []Expr
 	Typ   datum.Type // the array's type
-	deep  int
+	ext   extent
 }
 
 // NewIn makes Left [NOT] IN (list). Where the elements have no common type with
@@ -101,7 +101,7 @@ func makeIn(eq *Overload, left Expr, list []Expr, not bool) (Expr, error) {
 	}
 	e.eq = pairCall(eq, left.Type(), right)
 	d, err := below(e.children()...)
-	e.deep = d
+	e.ext = d
 	return e, err
 }
 
@@ -150,14 +150,14 @@ func makeAnyAll(fn *Overload, op string, left, array Expr, all bool) (Expr, erro
 	elem, _ := array.Type().Elem()
 	call := pairCall(fn, left.Type(), elem)
 	search := (op == "=" && !all || op == "<>" && all) && sameEquality(left.Type(), elem)
-	return &AnyAll{Left: left, Array: array, Fn: fn, Op: op, All: all, deep: d, call: call, search: search}, nil
+	return &AnyAll{Left: left, Array: array, Fn: fn, Op: op, All: all, ext: d, call: call, search: search}, nil
 }
 
 // NewArray makes ARRAY[...]. Without elements it is of unknown type, which a
 // cast must decide.
 func NewArray(elems ...Expr) (Expr, error) {
 	if len(elems) == 0 {
-		return &ArrayExpr{Typ: datum.Unknown, deep: 1}, nil
+		return &ArrayExpr{Typ: datum.Unknown, ext: leafExtent}, nil
 	}
 	list := append([]Expr(nil), elems...)
 	t, err := unify(list, "ARRAY")
@@ -182,7 +182,7 @@ func makeArray(elems []Expr, t datum.Type) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &ArrayExpr{Elems: elems, Typ: t, deep: d}, nil
+	return &ArrayExpr{Elems: elems, Typ: t, ext: d}, nil
 }
 
 // Type returns boolean.
@@ -359,9 +359,9 @@ func (e *In) children() []Expr        { return append([]Expr{e.Left}, e.List...)
 func (e *AnyAll) children() []Expr    { return []Expr{e.Left, e.Array} }
 func (e *ArrayExpr) children() []Expr { return e.Elems }
 
-func (e *In) depth() int        { return e.deep }
-func (e *AnyAll) depth() int    { return e.deep }
-func (e *ArrayExpr) depth() int { return e.deep }
+func (e *In) extent() extent        { return e.ext }
+func (e *AnyAll) extent() extent    { return e.ext }
+func (e *ArrayExpr) extent() extent { return e.ext }
 
 func (e *In) with(c []Expr) (Expr, error) { return makeIn(e.Eq, c[0], c[1:], e.Not) }
 func (e *AnyAll) with(c []Expr) (Expr, error) {

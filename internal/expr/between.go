@@ -10,7 +10,7 @@ type Between struct {
 	Arg, Low, High Expr
 	Not, Symmetric bool
 
-	deep       int
+	ext        extent
 	volatility Volatility // of all that is in it
 	volatile   [3]bool    // which operands are
 	sides      [2]side    // the second one is for SYMMETRIC
@@ -84,7 +84,7 @@ func makeBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	}
 	e.volatility = within(all, operands)
 	d, err := below(operands...)
-	e.deep = d
+	e.ext = d
 	return e, err
 }
 
@@ -125,7 +125,7 @@ func (s *side) holds(env *Env, x, low, high *operand) (datum.Datum, error) {
 }
 
 func (e *Between) children() []Expr { return []Expr{e.Arg, e.Low, e.High} }
-func (e *Between) depth() int       { return e.deep }
+func (e *Between) extent() extent   { return e.ext }
 func (e *Between) with(c []Expr) (Expr, error) {
 	return makeBetween(c[0], c[1], c[2], e.Not, e.Symmetric)
 }

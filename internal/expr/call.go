@@ -72,7 +72,7 @@ type Call struct {
 	Typ  datum.Type // the result's type, resolved
 	Op   string     // the operator as written; empty for a function call
 
-	deep     int
+	ext      extent
 	op       opcode
 	strict   bool
 	f1       fn1
@@ -88,7 +88,7 @@ func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error
 	if err != nil {
 		return nil, err
 	}
-	c := &Call{Fn: fn, Args: args, Typ: typ, Op: op, deep: d, strict: fn.Strict}
+	c := &Call{Fn: fn, Args: args, Typ: typ, Op: op, ext: d, strict: fn.Strict}
 	switch f := fn.impl.(type) {
 	case opcode:
 		c.op = f
@@ -314,7 +314,7 @@ func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
 }
 
 func (c *Call) children() []Expr { return c.Args }
-func (c *Call) depth() int       { return c.deep }
+func (c *Call) extent() extent   { return c.ext }
 func (c *Call) with(args []Expr) (Expr, error) {
 	return newCall(c.Fn, args, c.Typ, c.Op)
 }

@@ -21,7 +21,7 @@ type Cast struct {
 	Arg     Expr
 	Typ     datum.Type
 	Context Context
-	deep    int
+	ext     extent
 	conv    conversion
 	// relabel says that the value stays as it is.
 	relabel bool
@@ -91,7 +91,7 @@ func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 		if _, ok := to.Elem(); !ok {
 			return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type anyarray to type %s", typeName(to))
 		}
-		return &ArrayExpr{Typ: base(to), deep: 1}, nil
+		return &ArrayExpr{Typ: base(to), ext: leafExtent}, nil
 	case *CaseTest:
 		return newCaseTest(base(to)), nil
 	}
@@ -123,7 +123,7 @@ func makeCast(e Expr, to datum.Type, ctx Context, conv conversion) (Expr, error)
 		return &Const{Value: k.Value, Typ: to}, nil // by itself an integer only gets wider
 	}
 	c := &Cast{
-		Arg: e, Typ: to, Context: ctx, deep: d, conv: conv,
+		Arg: e, Typ: to, Context: ctx, ext: d, conv: conv,
 		relabel: conv.how == byRelabel && (to.Mod < 0 || to == e.Type()),
 	}
 	if k, ok := e.(*Const); ok && ctx == Implicit && castVolatility(k.Typ, to) == Immutable {
@@ -151,7 +151,7 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 }
 
 func (e *Cast) children() []Expr { return []Expr{e.Arg} }
-func (e *Cast) depth() int       { return e.deep }
+func (e *Cast) extent() extent   { return e.ext }
 func (e *Cast) with(c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }

@@ -11,7 +11,7 @@ type Case struct {
 	Whens   []When
 	Else    Expr
 	Typ     datum.Type
-	deep    int
+	ext     extent
 }
 
 // When is one branch of a Case.
@@ -29,14 +29,14 @@ func newCaseTest(t datum.Type) *CaseTest { return &CaseTest{Typ: t, kind: valueK
 type Coalesce struct {
 	Args []Expr
 	Typ  datum.Type
-	deep int
+	ext  extent
 }
 
 // NullIf is NULL if Eq holds between its arguments, else the left one.
 type NullIf struct {
 	Left, Right Expr
 	Eq          *Overload
-	deep        int
+	ext         extent
 	eq          *Call
 }
 
@@ -45,7 +45,7 @@ type MinMax struct {
 	Greatest bool
 	Args     []Expr
 	Typ      datum.Type
-	deep     int
+	ext      extent
 }
 
 // NewCase makes a CASE. With an operand the conditions of whens are the values
@@ -88,7 +88,7 @@ func NewCase(operand Expr, whens []When, otherwise Expr) (Expr, error) {
 func makeCase(operand Expr, whens []When, otherwise Expr, t datum.Type) (Expr, error) {
 	e := &Case{Operand: operand, Whens: whens, Else: otherwise, Typ: t}
 	d, err := below(e.children()...)
-	e.deep = d
+	e.ext = d
 	return e, err
 }
 
@@ -103,7 +103,7 @@ func NewCoalesce(args ...Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Coalesce{Args: list, Typ: t, deep: d}, nil
+	return &Coalesce{Args: list, Typ: t, ext: d}, nil
 }
 
 // NewNullIf makes a NULLIF.
@@ -120,7 +120,7 @@ func makeNullIf(eq *Overload, l, r Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &NullIf{Left: l, Right: r, Eq: eq, deep: d, eq: pairCall(eq, l.Type(), r.Type())}, nil
+	return &NullIf{Left: l, Right: r, Eq: eq, ext: d, eq: pairCall(eq, l.Type(), r.Type())}, nil
 }
 
 // NewMinMax makes a GREATEST or a LEAST.
@@ -141,7 +141,7 @@ func NewMinMax(greatest bool, args ...Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &MinMax{Greatest: greatest, Args: list, Typ: t, deep: d}, nil
+	return &MinMax{Greatest: greatest, Args: list, Typ: t, ext: d}, nil
 }
 
 // Type returns the common type of the results.
@@ -161,6 +161,9 @@ func (e *MinMax) Type() datum.Type { return e.Typ }
 
 // Eval evaluates the branch that is taken and no other.
 func (e *Case) Eval(env *Env) (datum.Datum, error) {
+	if err := env.spendOn(&e.ext); err != nil {
+		return datum.Datum{}, err
+	}
 	if e.Operand != nil {
 		v, err := e.Operand.Eval(env)
 		if err != nil {
@@ -205,6 +208,9 @@ func (e *CaseTest) Eval(env *Env) (datum.Datum, error) {
 
 // Eval evaluates arguments up to the first that is not NULL.
 func (e *Coalesce) Eval(env *Env) (datum.Datum, error) {
+	if err := env.spendOn(&e.ext); err != nil {
+		return datum.Datum{}, err
+	}
 	for _, a := range e.Args {
 		if v, err := a.Eval(env); err != nil || !v.IsNull() {
 			return v, err
@@ -232,6 +238,9 @@ func (e *NullIf) Eval(env *Env) (datum.Datum, error) {
 
 // Eval returns the greatest or least of the arguments that are not NULL.
 func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
+	if err := env.spendOn(&e.ext); err != nil {
+		return datum.Datum{}, err
+	}
 	var best datum.Datum
 	for _, a := range e.Args {
 		v, err := a.Eval(env)
@@ -267,11 +276,11 @@ func (e *Coalesce) children() []Expr { return e.Args }
 func (e *NullIf) children() []Expr   { return []Expr{e.Left, e.Right} }
 func (e *MinMax) children() []Expr   { return e.Args }
 
-func (e *Case) depth() int     { return e.deep }
-func (*CaseTest) depth() int   { return 1 }
-func (e *Coalesce) depth() int { return e.deep }
-func (e *NullIf) depth() int   { return e.deep }
-func (e *MinMax) depth() int   { return e.deep }
+func (e *Case) extent() extent     { return e.ext }
+func (*CaseTest) extent() extent   { return leafExtent }
+func (e *Coalesce) extent() extent { return e.ext }
+func (e *NullIf) extent() extent   { return e.ext }
+func (e *MinMax) extent() extent   { return e.ext }
 
 func (e *Case) with(c []Expr) (Expr, error) {
 	var operand Expr
@@ -287,10 +296,10 @@ func (e *Case) with(c []Expr) (Expr, error) {
 func (e *CaseTest) with([]Expr) (Expr, error) { return e, nil }
 func (e *Coalesce) with(c []Expr) (Expr, error) {
 	d, err := below(c...)
-	return &Coalesce{Args: c, Typ: e.Typ, deep: d}, err
+	return &Coalesce{Args: c, Typ: e.Typ, ext: d}, err
 }
 func (e *NullIf) with(c []Expr) (Expr, error) { return makeNullIf(e.Eq, c[0], c[1]) }
 func (e *MinMax) with(c []Expr) (Expr, error) {
 	d, err := below(c...)
-	return &MinMax{Greatest: e.Greatest, Args: c, Typ: e.Typ, deep: d}, err
+	return &MinMax{Greatest: e.Greatest, Args: c, Typ: e.Typ, ext: d}, err
 }

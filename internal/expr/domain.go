@@ -12,7 +12,7 @@ type Domain struct {
 	Arg    Expr
 	OID    uint32 // of the domain
 	Checks []DomainCheck
-	deep   int
+	ext    extent
 }
 
 // DomainValue is the name of the column that a domain's conditions read.
@@ -26,8 +26,12 @@ type DomainCheck struct {
 
 // NewDomain makes a node that refuses what breaks a domain's conditions: 23502 and 23514.
 func NewDomain(arg Expr, oid uint32, checks []DomainCheck) (Expr, error) {
-	d, err := below(arg)
-	return &Domain{Arg: arg, OID: oid, Checks: checks, deep: d}, err
+	parts := []Expr{arg}
+	for _, c := range checks {
+		parts = append(parts, c.Cond)
+	}
+	d, err := below(parts...)
+	return &Domain{Arg: arg, OID: oid, Checks: checks, ext: d}, err
 }
 
 // Type returns the type below the domain.
@@ -67,7 +71,7 @@ func (e *Domain) Eval(env *Env) (datum.Datum, error) {
 
 func (e *Domain) children() []Expr            { return []Expr{e.Arg} }
 func (e *Domain) with(c []Expr) (Expr, error) { return NewDomain(c[0], e.OID, e.Checks) }
-func (e *Domain) depth() int                  { return e.deep }
+func (e *Domain) extent() extent              { return e.ext }
 func (e *Domain) format(p *printer) {
 	p.open()
 	p.operand(e.Arg, e)

@@ -39,7 +39,7 @@ const (
 	tagField
 )
 
-// MaxNodes bounds the number of nodes that Decode accepts.
+// MaxNodes bounds the nodes of an expression; a constructor that would exceed it fails with 54001.
 const MaxNodes = 1 << 20
 
 // Append appends the encoding of an expression. It depends on the expression
@@ -59,7 +59,7 @@ func Append(dst []byte, e Expr) []byte {
 
 // Equal reports whether two expressions are the same.
 func Equal(a, b Expr) bool {
-	if a != nil && b != nil && a.depth() != b.depth() {
+	if a != nil && b != nil && a.extent().depth != b.extent().depth {
 		return false
 	}
 	return string(Append(nil, a)) == string(Append(nil, b))

@@ -24,7 +24,7 @@ type Expr interface {
 	children() []Expr
 	with(children []Expr) (Expr, error) // the same node over other children
 	appendHead(dst []byte) []byte       // tag and all that is not a child
-	depth() int
+	extent() extent
 	format(p *printer)
 }
 
@@ -166,23 +166,52 @@ func (e *Const) with([]Expr) (Expr, error)  { return e, nil }
 func (e *Column) with([]Expr) (Expr, error) { return e, nil }
 func (e *Param) with([]Expr) (Expr, error)  { return e, nil }
 
-func (*Const) depth() int  { return 1 }
-func (*Column) depth() int { return 1 }
-func (*Param) depth() int  { return 1 }
+func (e *Const) extent() extent {
+	return extent{depth: 1, nodes: 1, constants: e.Value.LeastBytes() / constantBytes}
+}
 
-// below is the depth of a node over the given children.
-func below(children ...Expr) (int, error) {
-	d := 0
+func (*Column) extent() extent { return leafExtent }
+func (*Param) extent() extent  { return leafExtent }
+
+// extent is how deep an expression is, and how many nodes it has. A part that stands in it twice counts twice: who
+// walks the expression meets it twice.
+type extent struct {
+	depth, nodes int32
+	constants    int64 // what large ones count for, in nodes
+}
+
+var leafExtent = extent{depth: 1, nodes: 1}
+
+// constantBytes is how much of a constant counts for as much as a node.
+const constantBytes = 64
+
+// Size is what it costs to copy or encode an expression, in nodes; large constants count for many. It is 0 for nil, and
+// known without a walk.
+func Size(e Expr) int {
+	if e == nil {
+		return 0
+	}
+	x := e.extent()
+	return int(x.nodes) + int(x.constants)
+}
+
+// below is the extent of a node over the given children.
+func below(children ...Expr) (extent, error) {
+	depth, nodes, constants := int32(0), 1, int64(0)
 	for _, c := range children {
 		if c != nil {
-			d = max(d, c.depth())
+			x := c.extent()
+			depth, nodes, constants = max(depth, x.depth), nodes+int(x.nodes), constants+x.constants
 		}
 	}
-	if d >= MaxDepth {
-		return 0, pgerror.New("54001", "stack depth limit exceeded").
+	switch {
+	case depth >= MaxDepth:
+		return extent{}, pgerror.New("54001", "stack depth limit exceeded").
 			WithHint("An expression may be nested %d levels deep.", MaxDepth)
+	case nodes > MaxNodes:
+		return extent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression may have %d parts.", MaxNodes)
 	}
-	return d + 1, nil
+	return extent{depth: depth + 1, nodes: int32(nodes), constants: constants}, nil
 }
 
 // EvalBool evaluates a condition as WHERE and CHECK's violations need it: the
@@ -190,6 +219,9 @@ func below(children ...Expr) (int, error) {
 func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 	switch e := e.(type) { // what most filters are made of needs no Datum
 	case *And:
+		if err := env.spendOn(&e.ext); err != nil {
+			return false, false, err
+		}
 		for _, arg := range e.Args {
 			ok, null, err := EvalBool(arg, env)
 			if err != nil || !ok && !null {

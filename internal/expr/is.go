@@ -6,9 +6,9 @@ import (
 
 // IsNull is IS [NOT] NULL.
 type IsNull struct {
-	Arg  Expr
-	Not  bool
-	deep int
+	Arg Expr
+	Not bool
+	ext extent
 }
 
 // Truth is what a BoolTest asks for. It is in stored expressions: append only.
@@ -29,7 +29,7 @@ type BoolTest struct {
 	Arg   Expr
 	Truth Truth
 	Not   bool
-	deep  int
+	ext   extent
 }
 
 // IsDistinct is IS [NOT] DISTINCT FROM: Eq compares what is not NULL.
@@ -37,7 +37,7 @@ type IsDistinct struct {
 	Left, Right Expr
 	Eq          *Overload
 	Not         bool
-	deep        int
+	ext         extent
 	eq          *Call
 }
 
@@ -48,7 +48,7 @@ func NewIsNull(arg Expr, not bool) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &IsNull{Arg: arg, Not: not, deep: d}, nil
+	return &IsNull{Arg: arg, Not: not, ext: d}, nil
 }
 
 // NewBoolTest asks whether a condition is true, false or unknown.
@@ -65,7 +65,7 @@ func NewBoolTest(arg Expr, truth Truth, not bool) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &BoolTest{Arg: arg, Truth: truth, Not: not, deep: d}, nil
+	return &BoolTest{Arg: arg, Truth: truth, Not: not, ext: d}, nil
 }
 
 // NewIsDistinct compares two values so that NULL equals NULL.
@@ -82,7 +82,7 @@ func makeIsDistinct(eq *Overload, l, r Expr, not bool) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &IsDistinct{Left: l, Right: r, Eq: eq, Not: not, deep: d, eq: pairCall(eq, l.Type(), r.Type())}, nil
+	return &IsDistinct{Left: l, Right: r, Eq: eq, Not: not, ext: d, eq: pairCall(eq, l.Type(), r.Type())}, nil
 }
 
 // Type returns boolean.
@@ -144,9 +144,9 @@ func (e *IsNull) children() []Expr     { return []Expr{e.Arg} }
 func (e *BoolTest) children() []Expr   { return []Expr{e.Arg} }
 func (e *IsDistinct) children() []Expr { return []Expr{e.Left, e.Right} }
 
-func (e *IsNull) depth() int     { return e.deep }
-func (e *BoolTest) depth() int   { return e.deep }
-func (e *IsDistinct) depth() int { return e.deep }
+func (e *IsNull) extent() extent     { return e.ext }
+func (e *BoolTest) extent() extent   { return e.ext }
+func (e *IsDistinct) extent() extent { return e.ext }
 
 func (e *IsNull) with(c []Expr) (Expr, error)     { return NewIsNull(c[0], e.Not) }
 func (e *BoolTest) with(c []Expr) (Expr, error)   { return NewBoolTest(c[0], e.Truth, e.Not) }

@@ -9,25 +9,25 @@ import (
 // one is NULL. Evaluation stops at the first false one.
 type And struct {
 	Args []Expr
-	deep int
+	ext  extent
 }
 
 // Or is the disjunction of its arguments.
 type Or struct {
 	Args []Expr
-	deep int
+	ext  extent
 }
 
 // Not is the negation of its argument.
 type Not struct {
-	Arg  Expr
-	deep int
+	Arg Expr
+	ext extent
 }
 
 // NewAnd joins conditions, each of which must be boolean. Nested conjunctions
 // are flattened.
 func NewAnd(args ...Expr) (Expr, error) {
-	list, deep, err := conditions("AND", args, func(e Expr) []Expr {
+	list, ext, err := conditions("AND", args, func(e Expr) []Expr {
 		if and, ok := e.(*And); ok {
 			return and.Args
 		}
@@ -36,13 +36,13 @@ func NewAnd(args ...Expr) (Expr, error) {
 	if err != nil || len(list) == 1 {
 		return only(list), err
 	}
-	return &And{Args: list, deep: deep}, nil
+	return &And{Args: list, ext: ext}, nil
 }
 
 // NewOr joins alternatives, each of which must be boolean. Nested disjunctions
 // are flattened.
 func NewOr(args ...Expr) (Expr, error) {
-	list, deep, err := conditions("OR", args, func(e Expr) []Expr {
+	list, ext, err := conditions("OR", args, func(e Expr) []Expr {
 		if or, ok := e.(*Or); ok {
 			return or.Args
 		}
@@ -51,17 +51,17 @@ func NewOr(args ...Expr) (Expr, error) {
 	if err != nil || len(list) == 1 {
 		return only(list), err
 	}
-	return &Or{Args: list, deep: deep}, nil
+	return &Or{Args: list, ext: ext}, nil
 }
 
 // conditions checks the arguments of a connective and puts the arguments of nested
-// ones of its kind in their place. It returns how deep they are together.
-func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, int, error) {
+// ones of its kind in their place. It returns their extent together.
+func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, extent, error) {
 	list := make([]Expr, 0, len(args))
 	for _, a := range args {
 		a, err := CoerceBool(a, word)
 		if err != nil {
-			return nil, 0, err
+			return nil, extent{}, err
 		}
 		if inner := nested(a); inner != nil {
 			list = append(list, inner...)
@@ -70,13 +70,13 @@ func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, int
 		}
 	}
 	if len(list) == 1 {
-		return list, 0, nil
+		return list, extent{}, nil
 	}
-	deep, err := below(list...)
+	ext, err := below(list...)
 	if err != nil {
-		return nil, 0, err
+		return nil, extent{}, err
 	}
-	return list, deep, nil
+	return list, ext, nil
 }
 
 // only returns the one expression of a list; nil of an empty one.
@@ -97,7 +97,7 @@ func NewNot(arg Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Not{Arg: arg, deep: d}, nil
+	return &Not{Arg: arg, ext: d}, nil
 }
 
 // CoerceBool makes an expression boolean where PostgreSQL does so by itself;
@@ -120,6 +120,9 @@ func (*Not) Type() datum.Type { return datum.Bool }
 
 // Eval returns the conjunction.
 func (e *And) Eval(env *Env) (datum.Datum, error) {
+	if err := env.spendOn(&e.ext); err != nil {
+		return datum.Datum{}, err
+	}
 	null := false
 	for _, a := range e.Args {
 		v, err := a.Eval(env)
@@ -140,6 +143,9 @@ func (e *And) Eval(env *Env) (datum.Datum, error) {
 
 // Eval returns the disjunction.
 func (e *Or) Eval(env *Env) (datum.Datum, error) {
+	if err := env.spendOn(&e.ext); err != nil {
+		return datum.Datum{}, err
+	}
 	null := false
 	for _, a := range e.Args {
 		v, err := a.Eval(env)
@@ -171,9 +177,9 @@ func (e *And) children() []Expr { return e.Args }
 func (e *Or) children() []Expr  { return e.Args }
 func (e *Not) children() []Expr { return []Expr{e.Arg} }
 
-func (e *And) depth() int { return e.deep }
-func (e *Or) depth() int  { return e.deep }
-func (e *Not) depth() int { return e.deep }
+func (e *And) extent() extent { return e.ext }
+func (e *Or) extent() extent  { return e.ext }
+func (e *Not) extent() extent { return e.ext }
 
 func (e *And) with(c []Expr) (Expr, error) { return NewAnd(c...) }
 func (e *Or) with(c []Expr) (Expr, error)  { return NewOr(c...) }

@@ -12,7 +12,7 @@ type RowExpr struct {
 	Fields []Expr
 	Row    *datum.RowType
 	Typ    datum.Type // record; who binds a statement may number the types of rows in its modifier
-	deep   int
+	ext    extent
 }
 
 // Field is (Row).name: a field of a row.
@@ -21,7 +21,7 @@ type Field struct {
 	Index int
 	Name  string // for people
 	Typ   datum.Type
-	deep  int
+	ext   extent
 }
 
 // NewRow makes a row. The types of all fields are decided.
@@ -34,7 +34,7 @@ func NewRow(names []string, fields []Expr, t datum.Type) (Expr, error) {
 	for i, x := range fields {
 		row.Types[i] = x.Type()
 	}
-	return &RowExpr{Fields: fields, Row: row, Typ: t, deep: d}, nil
+	return &RowExpr{Fields: fields, Row: row, Typ: t, ext: d}, nil
 }
 
 // NewField selects a field of a row. Of a row that is written out it is the field itself.
@@ -46,7 +46,7 @@ func NewField(row Expr, index int, name string, t datum.Type) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Field{Row: row, Index: index, Name: name, Typ: t, deep: d}, nil
+	return &Field{Row: row, Index: index, Name: name, Typ: t, ext: d}, nil
 }
 
 // Type returns record.
@@ -160,8 +160,8 @@ func recordFunctions() []fun {
 func (e *RowExpr) children() []Expr { return e.Fields }
 func (e *Field) children() []Expr   { return []Expr{e.Row} }
 
-func (e *RowExpr) depth() int { return e.deep }
-func (e *Field) depth() int   { return e.deep }
+func (e *RowExpr) extent() extent { return e.ext }
+func (e *Field) extent() extent   { return e.ext }
 
 func (e *RowExpr) with(c []Expr) (Expr, error) { return NewRow(e.Row.Names, c, e.Typ) }
 func (e *Field) with(c []Expr) (Expr, error)   { return NewField(c[0], e.Index, e.Name, e.Typ) }

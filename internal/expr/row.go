@@ -12,7 +12,7 @@ type RowCompare struct {
 	Left, Right []Expr
 	// Eq and Less compare the pairs.
 	Eq, Less []*Overload
-	deep     int
+	ext      extent
 	eq, less []*Call
 }
 
@@ -76,7 +76,7 @@ func makeRowCompare(op string, left, right []Expr) (Expr, error) {
 		e.eq = append(e.eq, pairCall(eq, left[i].Type(), right[i].Type()))
 	}
 	d, err := below(e.children()...)
-	e.deep = d
+	e.ext = d
 	return e, err
 }
 
@@ -113,7 +113,7 @@ func (e *RowCompare) Eval(env *Env) (datum.Datum, error) {
 func (e *RowCompare) children() []Expr {
 	return append(append([]Expr(nil), e.Left...), e.Right...)
 }
-func (e *RowCompare) depth() int { return e.deep }
+func (e *RowCompare) extent() extent { return e.ext }
 func (e *RowCompare) with(c []Expr) (Expr, error) {
 	n := len(c) / 2
 	return makeRowCompare(e.Op, c[:n:n], c[n:])

@@ -14,7 +14,7 @@ type RowIn struct {
 	Items []Expr // of the rows, one after the other
 	Not   bool
 
-	deep       int
+	ext        extent
 	volatility Volatility    // of all that is in it
 	volatile   []bool        // which expressions of Left are
 	eq         []*comparison // for each of Items
@@ -93,7 +93,7 @@ func makeRowIn(left, items []Expr, not bool) (Expr, error) {
 	kids := e.children()
 	e.volatility = within(all, kids)
 	d, err := below(kids...)
-	e.deep = d
+	e.ext = d
 	return e, err
 }
 
@@ -139,7 +139,7 @@ func (e *RowIn) row(env *Env, left []operand, first int) (equal, null bool, err 
 func (e *RowIn) children() []Expr {
 	return append(append(make([]Expr, 0, len(e.Left)+len(e.Items)), e.Left...), e.Items...)
 }
-func (e *RowIn) depth() int { return e.deep }
+func (e *RowIn) extent() extent { return e.ext }
 func (e *RowIn) with(c []Expr) (Expr, error) {
 	n := len(e.Left)
 	return makeRowIn(c[:n:n], c[n:], e.Not)

@@ -18,13 +18,13 @@ type Subquery struct {
 	Args []Expr
 	Typ  datum.Type
 
-	deep int
+	ext extent
 }
 
 // NewSubquery makes the value of a query.
 func NewSubquery(number int, t datum.Type, args ...Expr) (*Subquery, error) {
 	d, err := below(args...)
-	return &Subquery{Number: number, Args: args, Typ: t, deep: d}, err
+	return &Subquery{Number: number, Args: args, Typ: t, ext: d}, err
 }
 
 // HasSubquery reports whether an expression can be evaluated by the coordinator alone, since
@@ -74,7 +74,7 @@ func (e *Subquery) appendHead(dst []byte) []byte {
 	return appendType(binary.AppendUvarint(append(dst, tagSubquery), uint64(e.Number)), e.Typ)
 }
 
-func (e *Subquery) depth() int { return e.deep }
+func (e *Subquery) extent() extent { return e.ext }
 
 func (e *Subquery) format(p *printer) {
 	p.put("(SubPlan ", strconv.Itoa(e.Number+1), ")")

@@ -10,14 +10,14 @@ type Subscript struct {
 	Array   Expr
 	Indexes []Expr     // one for each dimension
 	Typ     datum.Type // the element's type
-	deep    int
+	ext     extent
 }
 
 // Slice is Array[lower:upper]...: a part of an array, whose bounds begin at 1.
 type Slice struct {
 	Array  Expr
 	Bounds []Expr // the lower and the upper one for each dimension; nil: the array's
-	deep   int
+	ext    extent
 }
 
 // NewSubscript makes array[i][j]..., or json #> '{i,j}' for a jsonb.
@@ -121,7 +121,7 @@ func makeSubscript(array Expr, indexes []Expr, t datum.Type) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Subscript{Array: array, Indexes: indexes, Typ: t, deep: d}, nil
+	return &Subscript{Array: array, Indexes: indexes, Typ: t, ext: d}, nil
 }
 
 func makeSlice(array Expr, bounds []Expr) (Expr, error) {
@@ -132,7 +132,7 @@ func makeSlice(array Expr, bounds []Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Slice{Array: array, Bounds: bounds, deep: d}, nil
+	return &Slice{Array: array, Bounds: bounds, ext: d}, nil
 }
 
 func checkDims(n int) error {
@@ -244,8 +244,8 @@ func slice(a datum.Datum, elem datum.Type, bounds []datum.Datum) datum.Datum {
 func (e *Subscript) children() []Expr { return append([]Expr{e.Array}, e.Indexes...) }
 func (e *Slice) children() []Expr     { return append([]Expr{e.Array}, e.Bounds...) }
 
-func (e *Subscript) depth() int { return e.deep }
-func (e *Slice) depth() int     { return e.deep }
+func (e *Subscript) extent() extent { return e.ext }
+func (e *Slice) extent() extent     { return e.ext }
 
 func (e *Subscript) with(c []Expr) (Expr, error) { return makeSubscript(c[0], c[1:], e.Typ) }
 func (e *Slice) with(c []Expr) (Expr, error)     { return makeSlice(c[0], c[1:]) }

@@ -17,6 +17,8 @@ const (
 	// lookWork is how much is done between two looks at Env.Interrupt: a fraction of
 	// a millisecond.
 	lookWork = 64 << 10
+	// manyNodes is from where on the nodes of an expression count as work.
+	manyNodes = 64
 	// smallValue is the size up to which a value is made without asking Env.Reserve.
 	smallValue = 64 << 10
 )
@@ -36,6 +38,14 @@ func (e *Env) Spend(units int64) error {
 		return nil
 	}
 	return e.look()
+}
+
+// spendOn counts the work of a node with any number of arguments, which may be such that spend nothing themselves.
+func (e *Env) spendOn(x *extent) error {
+	if x.nodes < manyNodes {
+		return nil
+	}
+	return e.Spend(int64(x.nodes))
 }
 
 // look asks whether evaluation may go on, and for how long.
