@@ -140,7 +140,7 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 			return nil, pgerror.NotSupported("ALTER DOMAIN while a definition of table \"%s\" casts to it", t.Name)
 		}
 		var next *catalog.Table
-		var violations []command.Violation
+		var columns []int
 		for i := range t.Columns {
 			c := &t.Columns[i]
 			if c.Dropped || c.Domain == nil || c.Domain.OID != a.old.OID {
@@ -155,11 +155,7 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 				c.Default = now.Default
 			}
 			if a.added != nil {
-				v, err := a.violation(t, i)
-				if err != nil {
-					return nil, err
-				}
-				violations = append(violations, v)
+				columns = append(columns, i)
 			}
 		}
 		if next == nil {
@@ -167,6 +163,12 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 		}
 		if err := a.checkSize(next); err != nil {
 			return nil, err
+		}
+		violations := make([]command.Violation, len(columns)) // the table's size bounds them
+		for n, i := range columns {
+			if violations[n], err = a.violation(t, i); err != nil {
+				return nil, err
+			}
 		}
 		a.Use(t)
 		changes = append(changes, plan.AlteredTable{Change: catalog.Change{Base: refOf(t), Table: next}, Violations: violations})
