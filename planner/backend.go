@@ -142,7 +142,8 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	s := &Session{
 		backend: b, start: start, temporary: temporary{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
 		statements: make(map[string]*statement), portals: make(map[string]*portal),
-		kept: memory.Hold{Account: start.Memory}, setTo: memory.Hold{Account: start.Memory}, planning: memory.Hold{Account: start.Memory}, computed: memory.Hold{Account: start.Memory},
+		kept: memory.Hold{Account: start.Memory}, setTo: memory.Hold{Account: start.Memory},
+		planning: memory.Hold{Account: start.Memory}, growth: memory.Hold{Account: start.Memory}, computed: memory.Hold{Account: start.Memory},
 		values: make(map[string]string), locals: make(map[string]string), resets: make(map[string]string),
 	}
 	for name, value := range b.cfg.Settings {

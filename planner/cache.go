@@ -76,11 +76,11 @@ func (c *planCache) get(key planKey, snap *catalog.Snapshot) *plan.Plan {
 
 // put keeps a plan, and reports whether it is one that can be kept.
 func (c *planCache) put(key planKey, p *plan.Plan) bool {
-	if !p.Cacheable || len(key.text)+len(p.Params)*paramSize > c.maxText || p.ConstantBytes > 16*int64(c.maxText) {
+	if !p.Cacheable || len(key.text)+len(p.Params)*paramSize > c.maxText || p.ConstantBytes > 16*int64(c.maxText) || p.GrownBytes > 128*int64(c.maxText) {
 		return false
 	}
 	// The plan is a part of what planning takes.
-	size := int(dialect.Weight(key.text)/4+p.ConstantBytes) + len(p.Params)*paramSize
+	size := int(dialect.Weight(key.text)/4+planWeight(p)) + len(p.Params)*paramSize
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans.put(key, p, size)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
@@ -136,7 +137,7 @@ func (in *copyInput) receive(ctx context.Context) error {
 }
 
 // locate says in an error which part of the data it is about.
-func (in *copyInput) locate(err error) error {
+func (in *copyInput) locate(env *expr.Env, err error) error {
 	e := pgerror.As(err)
 	if in == nil || in.reader == nil || e == nil || e.Where != "" ||
 		errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) || conflicts(err) {
@@ -150,16 +151,16 @@ func (in *copyInput) locate(err error) error {
 		located.Where = in.reader.Line(in.copy.Table)
 		return &located
 	case e.DataType != "":
-		in.chooseDomain()
+		in.chooseDomain(env)
 	}
 	located.Where = in.reader.Where(in.copy.Table)
 	return &located
 }
 
 // chooseDomain finds the column whose domain has refused the row: its conditions are tested with those of the table.
-func (in *copyInput) chooseDomain() {
+func (in *copyInput) chooseDomain(env *expr.Env) {
 	for i, v := range in.reader.Row() {
-		if in.copy.Targets[i].CheckDomain(v) != nil {
+		if in.copy.Targets[i].CheckDomain(env, v) != nil {
 			in.reader.Choose(i)
 			return
 		}

@@ -117,6 +117,7 @@ func changesWhole(tree ast.Statement) bool {
 }
 
 func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
+	s.growth.Release()
 	return define.Statement(ctx, st.tree, bind.Config{
 		Catalog: snap, Policies: s.backend.deps.Policies, Params: st.declared,
 		Format: s.now.format, Database: s.start.Database, User: s.now.acting.name, SessionUser: s.now.owner.name, Role: s.role(),
@@ -125,6 +126,7 @@ func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snaps
 		Statistics: func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
 		Sampled:    s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.now.plan.disabled,
 		NoRowSecurity: s.now.noRowSecurity, Setting: s.readSet, Reserve: s.reserve, Turns: s.backend.cfg.Turns, Path: s.now.path.schemas, Target: s.now.path.target,
+		Grow:   func(bytes int64) error { return s.growth.Add(ctx, bytes) },
 		Cursor: st.cursor, Temporary: s.temporary.schema, Notice: s.now.settings.Notice,
 	})
 }
@@ -234,6 +236,9 @@ func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error
 	}
 	if !st.deferred && !sameResult(st.about.Columns, p.Columns) {
 		return nil, errResultChanged()
+	}
+	if err := s.reweigh(ctx, st, p); err != nil {
+		return nil, err
 	}
 	st.plan = p
 	return p, nil

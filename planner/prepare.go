@@ -101,7 +101,9 @@ func (r *running) executePrepared(ctx context.Context, x *ast.Execute) error {
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
+	if s.reweigh(ctx, st, inner.plan) == nil { // a plan that there is no room for is made anew next time
+		st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
+	}
 	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
 	return nil
 }

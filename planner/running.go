@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -148,7 +149,8 @@ func (r *running) startOnce(ctx context.Context) error {
 		s.noteTemporary(p, r.st.tree)
 	}
 	if err != nil {
-		return r.input.locate(shift(err, r.st.offset))
+		env := &expr.Env{Format: s.now.format, Interrupt: ctx, Reserve: s.reserve, Turns: s.backend.cfg.Turns}
+		return r.input.locate(env, shift(err, r.st.offset))
 	}
 	r.result, r.plan, r.columns = x, p, p.Columns
 	if joined && asksBehindLimit(p) {

@@ -44,6 +44,7 @@ type Session struct {
 	setTo      memory.Hold           // for the values of parameters, and for those that they had in the transaction
 	weighed    int64                 // of it, when the last transaction had ended; -1: parameters were set since
 	planning   memory.Hold           // for what is planned and executed, until Sync
+	growth     memory.Hold           // for what the last statement that was bound takes beyond that
 	computed   memory.Hold           // for values that expressions have made for one row
 	input      datum.Format          // see inputFormat
 	skimmed    []*statement          // of the simple query that is executed, as they were read
@@ -132,6 +133,7 @@ func (s *Session) Close() {
 	s.kept.Release()
 	s.setTo.Release()
 	s.planning.Release()
+	s.growth.Release()
 	s.computed.Release()
 }
 

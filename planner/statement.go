@@ -45,9 +45,10 @@ type statement struct {
 	plan *plan.Plan
 	snap *catalog.Snapshot // that plan is known to be valid for
 	// planning is how long the plan took to make; 0 where it was found.
-	planning time.Duration
-	weight   int64 // in memory, as long as there are uses: its name, and portals
-	uses     int
+	planning   time.Duration
+	weight     int64 // in memory, as long as there are uses: its name, and portals
+	planWeight int64 // the part of that which the plan has beyond its text
+	uses       int
 }
 
 // Parse prepares a statement.
@@ -107,6 +108,7 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 		return pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
 	s.planning.Release() // what it was for is kept
+	s.growth.Release()
 	return s.keep(ctx, st, st.text)
 }
 
@@ -232,15 +234,34 @@ func (s *Session) use(ctx context.Context, st *statement, source string) error {
 	if st.weight = dialect.Weight(source); st.sql {
 		st.whole = strings.Clone(source)
 	}
-	if st.plan != nil {
-		st.weight += st.plan.ConstantBytes
-	}
+	st.planWeight = planWeight(st.plan)
+	st.weight += st.planWeight
 	for i := range st.literals {
 		st.weight += st.literals[i].MemoryBytes()
 	}
 	err := s.kept.Add(ctx, st.weight)
 	if err == nil {
 		st.uses++
+	}
+	return err
+}
+
+func planWeight(p *plan.Plan) int64 {
+	if p == nil {
+		return 0
+	}
+	return p.ConstantBytes + p.GrownBytes
+}
+
+// reweigh takes the memory of a new plan of a prepared statement: its views may have grown.
+func (s *Session) reweigh(ctx context.Context, st *statement, p *plan.Plan) error {
+	more := planWeight(p) - st.planWeight
+	if more == 0 || s.statements[st.name] != st { // or a copy of it
+		return nil
+	}
+	err := s.kept.Add(ctx, more)
+	if err == nil {
+		st.weight, st.planWeight = st.weight+more, st.planWeight+more
 	}
 	return err
 }

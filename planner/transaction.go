@@ -181,6 +181,7 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	}
 	s.executed, s.committed = 0, 0
 	s.planning.Release()
+	s.growth.Release()
 	s.computed.Release()
 	s.rests()
 	return err

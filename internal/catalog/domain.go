@@ -53,13 +53,13 @@ func DomainValue(x expr.Expr, oid object.OID, checks []Check) (expr.Expr, error)
 }
 
 // CheckDomain is the error of a value that the column's domain refuses.
-func (c *Column) CheckDomain(v datum.Datum) error {
+func (c *Column) CheckDomain(env *expr.Env, v datum.Datum) error {
 	if c.Domain == nil {
 		return nil
 	}
 	x, err := DomainValue(expr.NewConst(v, c.Type), c.Domain.OID, c.Domain.Checks)
 	if err == nil {
-		_, err = x.Eval(&expr.Env{})
+		_, err = x.Eval(env)
 	}
 	return err
 }

@@ -40,6 +40,8 @@ type Config struct {
 	Notice func(plan.Notice)
 	// Reserve asks for the memory that its value takes, as expr.Env has it.
 	Reserve func(bytes int64) error
+	// Grow asks for memory that planning takes beyond what the statement's text tells; nil: there is no bound.
+	Grow func(bytes int64) error
 	// Turns are what it waits for where it takes long to compute, as expr.Env has them.
 	Turns *turns.Turns
 	// Database is the name that a three-part name may begin with; empty allows any.
@@ -133,7 +135,14 @@ func New(ctx context.Context, c Config) *Binder {
 	b.literals = expr.NewLiterals(&b.format)
 	b.Context, b.folder.Interrupt, b.optimizer.Folder = ctx, ctx, &b.folder
 	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, c.Statistics, c.Peek, c.Disabled
+	b.optimizer.Grow = b.growByNodes
 	return b
+}
+
+// Env is for what is evaluated while the statement is bound, with the statement's deadline and memory.
+func (b *Binder) Env() *expr.Env {
+	c := &b.Config
+	return &expr.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, Turns: c.Turns}
 }
 
 // constant asks for the memory of a literal that may take much more than its text.
@@ -147,21 +156,22 @@ func (b *Binder) constant(bytes int64) error {
 
 // Binder is the state of binding one statement.
 type Binder struct {
-	Context     context.Context // of the call of Statement
-	nodes       int             // expressions that were bound
-	views       int             // that were
-	looks       int             // see look
-	members     int             // of grouping sets, see countSet
-	folder      expr.Folder
-	Config      Config
-	params      *expr.ParamTypes
-	rowTypes    rowTypes
-	format      datum.Format // of literals
-	constants   int64        // see constant
-	literals    *expr.Literals
-	tables      []*catalog.Table
-	definitions []catalog.DefinitionRef
-	needs       []catalog.Need
+	Context        context.Context // of the call of Statement
+	nodes          int             // expressions that were bound
+	views          int             // that were
+	looks          int             // see look
+	members        int             // of grouping sets, see countSet
+	folder         expr.Folder
+	Config         Config
+	params         *expr.ParamTypes
+	rowTypes       rowTypes
+	format         datum.Format // of literals
+	constants      int64        // see constant
+	grown, granted int64        // see grow
+	literals       *expr.Literals
+	tables         []*catalog.Table
+	definitions    []catalog.DefinitionRef
+	needs          []catalog.Need
 	// securedTables are those of tables that have row level security.
 	securedTables []*catalog.Table
 	// ownerSecured says that row level security was asked for the owner of a view, who may change.
@@ -290,6 +300,9 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.fold(queried); err != nil {
 		return err
 	}
+	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // the optimizer may have given up looking for a better plan
+		return context.Cause(b.Context)
+	}
 	p.ConstantBytes = b.constants + b.folder.Made
 	// Those of queries within others come behind these, and what they need is computed before.
 	for _, prog := range slices.Backward(b.optimizer.Programs) {
@@ -303,7 +316,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	p.Params, p.Places = b.params.Types(), b.params.Places()
 	p.Tables, p.Needs, p.Schemas, p.Passed, p.Definitions = b.tables, b.needs, b.schemas, b.Passed, b.definitions
-	p.Hidden = b.hidden
+	p.Hidden, p.GrownBytes = b.hidden, b.grown/2 // the rest is garbage
 	if b.optimizer.Joins {
 		p.Sampled = b.Config.Sampled
 	}

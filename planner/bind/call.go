@@ -177,7 +177,7 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
 	}
-	return catalog.DomainValue(x, domain.OID, domain.Domain.Checks)
+	return b.ofDomain(x, &catalog.ColumnDomain{OID: domain.OID, Checks: domain.Domain.Checks})
 }
 
 // castOperand binds what is cast. The elements of ARRAY[...]::type[] are cast one

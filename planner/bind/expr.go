@@ -114,6 +114,9 @@ func (b *Binder) step() error {
 	if b.nodes++; b.nodes > expr.MaxNodes {
 		return pgerror.New("54001", "statement is too complex").WithHint("It may have %d expressions.", expr.MaxNodes)
 	}
+	if err := b.askForGrowth(); err != nil {
+		return err
+	}
 	return b.Interrupted()
 }
 

@@ -47,21 +47,29 @@ func (b *Binder) from(list []ast.TableExpr, l *level) (*source, error) {
 }
 
 // fromItem binds an item of FROM, and adds its relations to the scope.
-func (b *Binder) fromItem(f *source, e ast.TableExpr) (logical.Relation, error) {
+func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, err error) {
 	if err := b.step(); err != nil {
 		return nil, err
 	}
 	switch e := e.(type) {
 	case *ast.Table:
-		return b.fromTable(f, e)
+		rows, err = b.fromTable(f, e)
 	case *ast.TableFunc:
-		return b.fromFunction(f, e)
+		rows, err = b.fromFunction(f, e)
 	case *ast.Join:
-		return b.join(f, e)
+		if rows, err = b.join(f, e); e.Alias == "" { // it has no columns of its own
+			return rows, err
+		}
 	case *ast.DerivedTable:
-		return b.fromQuery(f, e)
+		rows, err = b.fromQuery(f, e)
+	default:
+		err = pgerror.NotSupported("this kind of FROM").At(e.Position())
 	}
-	return nil, pgerror.NotSupported("this kind of FROM").At(e.Position())
+	if err != nil {
+		return nil, err
+	}
+	added := f.scope.relations[len(f.scope.relations)-1]
+	return rows, b.growBy(len(added.columns) * columnBytes)
 }
 
 // unique refuses names that stand for two relations.

@@ -41,7 +41,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 			return nil, err
 		}
 		for _, field := range fields {
-			c, err := field.of(expr.NewColumn(first+at, series[0].Type, "record"))
+			c, err := field.of(b, expr.NewColumn(first+at, series[0].Type, "record"))
 			if err != nil {
 				return nil, err
 			}

@@ -381,9 +381,10 @@ func (n *inserter) add(p *plan.Insert, row []expr.Expr, given []bool) error {
 		if row[i], err = n.defaultOf(i); err != nil {
 			return err
 		}
+		n.binder.grow(valueBytes + max(expr.Size(row[i])-1, 0)*nodeBytes)
 	}
 	p.Rows = append(p.Rows, row)
-	return nil
+	return n.binder.askForGrowth()
 }
 
 // query binds INSERT ... SELECT.

@@ -105,6 +105,7 @@ func (u *using) bind() (expr.Expr, error) {
 	u.merged = &relation{name: u.join.UsingAlias}
 	equal := make([]expr.Expr, 0, len(names))
 	for i, name := range names {
+		u.binder.grow(2 * columnBytes)
 		if err := u.binder.step(); err != nil {
 			return nil, err
 		}

@@ -12,7 +12,10 @@ import (
 // that the statement names, by their indexes. A system column, -1, is none of them: it needs
 // the rights as the table does.
 func (b *Binder) Need(table object.OID, rights privilege.Set, columns ...int) {
-	n := b.NeedOf(catalog.Need{OID: table, Class: catalog.TableClass, Rights: rights})
+	needColumns(b.NeedOf(catalog.Need{OID: table, Class: catalog.TableClass, Rights: rights}), columns)
+}
+
+func needColumns(n *catalog.Need, columns []int) {
 	for _, c := range columns {
 		if at, noted := slices.BinarySearch(n.Columns, c); c >= 0 && !noted {
 			n.Columns = slices.Insert(n.Columns, at, c)
@@ -55,11 +58,17 @@ func (b *Binder) Denied(err error) error {
 // NeedOf returns the need that is noted, if it is for the first time.
 func (b *Binder) NeedOf(n catalog.Need) *catalog.Need {
 	n.View = b.owner
+	return b.note(n)
+}
+
+// note is NeedOf for a need that says whose it is.
+func (b *Binder) note(n catalog.Need) *catalog.Need {
 	for i := range b.needs {
 		if have := &b.needs[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View {
 			return have
 		}
 	}
+	n.Columns = slices.Clone(n.Columns)
 	b.needs = append(b.needs, n)
 	return &b.needs[len(b.needs)-1]
 }

@@ -10,7 +10,13 @@ import (
 // hide makes a program one that partitions can run: what needs the session becomes hidden
 // parameters.
 func (b *Binder) hide(p *plan.Program) error {
-	if err := eachExpr(&p.Program, b.folder.Fold); err != nil {
+	fold := func(e expr.Expr) (expr.Expr, error) {
+		if err := b.growByNodes(expr.Size(e)); err != nil {
+			return nil, err
+		}
+		return b.folder.Fold(e)
+	}
+	if err := eachExpr(&p.Program, fold); err != nil {
 		return err
 	}
 	if err := eachExpr(&p.Program, b.hideExpr); err != nil {

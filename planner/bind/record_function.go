@@ -112,7 +112,10 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]recordField, error) {
 }
 
 // of makes the column of a record.
-func (f *recordField) of(record expr.Expr) (c scopeColumn, err error) {
+func (f *recordField) of(b *Binder, record expr.Expr) (c scopeColumn, err error) {
+	if err := b.growBy(2 * columnBytes); err != nil { // and the calls
+		return c, err
+	}
 	c.name, c.typ = f.name, f.typ
 	name := expr.NewConst(datum.NewText(f.name), datum.Text)
 	elem, isArray := f.typ.Elem()
@@ -132,7 +135,7 @@ func (f *recordField) of(record expr.Expr) (c scopeColumn, err error) {
 	}
 	c.x, err = expr.Coerce(c.x, f.typ, expr.Input)
 	if err == nil && f.domain != nil {
-		c.x, err = catalog.DomainValue(c.x, f.domain.OID, f.domain.Checks)
+		c.x, err = b.ofDomain(c.x, f.domain)
 	}
 	return c, At(err, f.at)
 }

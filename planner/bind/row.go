@@ -122,6 +122,7 @@ func (b *Binder) expand(e ast.Expr, p *Clause) (items []item, expanded bool, err
 			return nil, true, noFields(x.Type()).At(e.Position())
 		}
 		for i, name := range row.Names {
+			b.grow(columnBytes + expr.Size(x)*nodeBytes)
 			if err := b.step(); err != nil {
 				return nil, true, err
 			}
@@ -194,6 +195,9 @@ func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	}
 	if r.scalar {
 		return b.lift(b.reference(r.columns[0], ref), in, s)
+	}
+	if err := b.growBy(len(r.columns) * columnBytes); err != nil {
+		return nil, err
 	}
 	var names []string
 	var fields []expr.Expr

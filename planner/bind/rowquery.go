@@ -138,6 +138,9 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 	case c == nil:
 		return nil, nil
 	case c.Names == nil:
+		if err := b.growBy(len(c.Expr) * encodedBytes); err != nil {
+			return nil, err
+		}
 		return expr.Decode(c.Expr)
 	case b.conditions[c] != nil:
 		return b.conditions[c], nil
@@ -154,7 +157,7 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 			return nil, pgerror.New(pgerror.UndefinedTable, "what a policy for relation \"%s\" reads does not exist any more", t.Name)
 		}
 	}
-	stmt, err := b.Config.Parse(b.Context, "SELECT ("+c.Text+"\n)")
+	stmt, err := b.parse("SELECT (" + c.Text + "\n)")
 	if err != nil {
 		return nil, Unplaced(err)
 	}

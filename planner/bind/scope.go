@@ -236,7 +236,9 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	if c.table != 0 && !c.derived {
 		b.Need(c.table, privilege.Select, int(c.attr)-1)
 	}
-	b.needs = append(b.needs, c.needs...)
+	for _, n := range c.needs {
+		needColumns(b.note(n), n.Columns)
+	}
 	if c.in != nil {
 		c.in.read = true
 	}
@@ -247,6 +249,7 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	if c.x != nil {
 		plain, ok := c.x.(*expr.Column)
 		if !ok {
+			b.grow(expr.Size(c.x) * nodeBytes)
 			return c.x
 		}
 		index, name = plain.Index, plain.Name

@@ -259,6 +259,7 @@ func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]item, error) {
 			if c.hidden || c.merged && len(ref.Parts) == 0 {
 				continue
 			}
+			b.grow(columnBytes)
 			if err := b.step(); err != nil {
 				return nil, err
 			}

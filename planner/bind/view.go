@@ -88,7 +88,7 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 			return nil, nil, pgerror.New(pgerror.InternalError, "the time zone of view \"%s\" is not known here", t.Name)
 		}
 	}
-	stmt, err := b.Config.Parse(b.Context, v.Query())
+	stmt, err := b.parse(v.Query())
 	if err != nil {
 		return nil, nil, Unplaced(err)
 	}

@@ -56,6 +56,9 @@ func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) 
 	if err != nil {
 		return nil, err
 	}
+	if err := b.growBy(rulesBytes(w.table)); err != nil {
+		return nil, err
+	}
 	w.base = begin(w.table)
 	w.relation, err = b.tableRelation(w.table, ref, w.base)
 	return w, err

@@ -68,13 +68,13 @@ func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
 		a.refill(i, x)
 		return nil
 	}
-	v, err := x.Eval(&expr.Env{Format: a.binder.Config.Format, Session: session, Interrupt: a.binder.Context, Reserve: a.binder.Config.Reserve, Turns: a.binder.Config.Turns})
+	v, err := x.Eval(a.binder.Env())
 	if err != nil {
 		return err
 	}
 	if !v.IsNull() {
 		c.Missing = datum.AppendDatum(nil, v)
-		return c.CheckDomain(v)
+		return c.CheckDomain(a.binder.Env(), v)
 	}
 	return nil
 }

@@ -86,6 +86,28 @@ func (q *Select) Any(holds func(expr.Expr) bool) bool {
 	return found
 }
 
+// Size is expr.Size of the query's own expressions together.
+func (q *Select) Size() int {
+	n := expr.Size(q.Where) + expr.Size(q.Having)
+	add := func(list []expr.Expr) {
+		for _, x := range list {
+			n += expr.Size(x)
+		}
+	}
+	add(q.Groups)
+	add(q.On)
+	for _, a := range q.Aggregates {
+		add(a.Exprs())
+	}
+	for _, c := range q.Output {
+		n += expr.Size(c.Expr)
+	}
+	for _, k := range q.Order {
+		n += expr.Size(k.Expr)
+	}
+	return n
+}
+
 // rewriter changes expressions until one fails.
 type rewriter struct {
 	change func(expr.Expr) (expr.Expr, error)

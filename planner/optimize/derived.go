@@ -15,7 +15,7 @@ func (p *Planner) within(r *logical.Subquery, conds []condition) (plan.Stage, []
 	q := r.Query
 	var rest []condition
 	for _, c := range conds {
-		inner, err := pushed(q, r.Base, c.Expr)
+		inner, err := p.pushed(q, r.Base, c.Expr)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -29,13 +29,20 @@ func (p *Planner) within(r *logical.Subquery, conds []condition) (plan.Stage, []
 	return stage, rest, err
 }
 
+// maxPushed bounds the nodes that a condition gains when it is said of what a query's columns are computed from: it could
+// double from query to query.
+const maxPushed = 1024
+
 // pushed is a query with a condition on its output, whose columns begin at base; nil where that would
 // change which rows come out.
-func pushed(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.Select, error) {
+func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.Select, error) {
+	if err := p.grow(expr.Size(cond)); err != nil {
+		return nil, err
+	}
 	if q.Limit != nil || len(q.On) > 0 || q.Sets != nil || expr.HasSubquery(cond) || expr.VolatilityOf(cond) == expr.Volatile {
 		return nil, nil
 	}
-	possible := true
+	possible, added := true, 0
 	inner, err := expr.Rewrite(cond, func(e expr.Expr) (expr.Expr, error) {
 		c, ok := e.(*expr.Column)
 		if !ok {
@@ -50,7 +57,10 @@ func pushed(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.
 			}
 			x = q.Groups[group.Index]
 		}
-		possible = possible && expr.VolatilityOf(x) != expr.Volatile && !expr.HasSubquery(x)
+		added += expr.Size(x) - 1
+		if possible = possible && added <= maxPushed && expr.VolatilityOf(x) != expr.Volatile && !expr.HasSubquery(x); !possible {
+			return e, nil
+		}
 		return x, nil
 	})
 	if err != nil || !possible || q.Grouped && len(q.Groups) == 0 {
@@ -58,11 +68,11 @@ func pushed(q *logical.Select, base logical.ColumnID, cond expr.Expr) (*logical.
 	}
 	out := *q
 	if set, ok := q.From.(*logical.SetOperation); ok && q.Where == nil {
-		left, err := pushed(set.Left, set.Base, inner)
+		left, err := p.pushed(set.Left, set.Base, inner)
 		if left == nil || err != nil {
 			return nil, err
 		}
-		right, err := pushed(set.Right, set.Base, inner)
+		right, err := p.pushed(set.Right, set.Base, inner)
 		if right == nil || err != nil {
 			return nil, err
 		}

@@ -185,7 +185,9 @@ func (p *Planner) wanted(l *plan.Limit) float64 {
 		if err != nil || !known {
 			return someFirst
 		}
-		v, err := x.Eval(&expr.Env{Interrupt: p.Folder.Interrupt})
+		env := &expr.Env{Interrupt: p.Folder.Interrupt}
+		env.LimitWork(tryWork)
+		v, err := x.Eval(env)
 		if err != nil || v.IsNull() {
 			return someFirst
 		}

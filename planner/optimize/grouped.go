@@ -33,7 +33,7 @@ func (j *joining) groupedJoin(kind plan.JoinKind, left *part, l *leaf, on []cond
 		if err != nil {
 			continue
 		}
-		q, err := pushed(r.Query, r.Base, among)
+		q, err := j.planner.pushed(r.Query, r.Base, among)
 		if q == nil || err != nil {
 			return nil, err
 		}

@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -20,24 +21,22 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Look
 	}
 	rows := p.tableRows(a.Table)
 	least := a.FoundRows(rows)
-	if best = indexLookup(a.Table, terms, rows, least); best != nil {
+	if best = p.indexLookup(a.Table, terms, rows, least); best != nil {
 		least = best.FoundRows(rows)
 	}
-	for i, term := range terms {
-		if or, ok := term.(*expr.Or); ok {
-			if l := orLookup(a.Table, or, slices.Delete(slices.Clone(terms), i, i+1), rows, least); l != nil {
-				best, least = l, l.FoundRows(rows)
-			}
+	for or, beside := range firstOrs(terms) {
+		if l := p.orLookup(a.Table, or, beside, rows, least); l != nil {
+			best, least = l, l.FoundRows(rows)
 		}
 	}
 	return best
 }
 
 // indexLookup is findLookup by one index, if it finds fewer than least rows.
-func indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.Lookup) {
+func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best *plan.Lookup) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		if index.New(t, x) == nil {
+		if p.alive() != nil || index.New(t, x) == nil {
 			continue
 		}
 		given, ok := impliedBy(t, x, terms)
@@ -53,21 +52,37 @@ func indexLookup(t *catalog.Table, terms []expr.Expr, rows, least float64) (best
 	return best
 }
 
-// maxOr bounds the look-ups that stand for one OR.
+// maxOr bounds the look-ups that stand for one OR, and the ORs of a condition that are tried: each beside all other terms.
 const maxOr = 16
+
+// firstOrs are the ORs among some terms whose alternatives are worth a look, each with the other terms.
+func firstOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
+	return func(yield func(*expr.Or, []expr.Expr) bool) {
+		tried := 0
+		for i, term := range terms {
+			or, ok := term.(*expr.Or)
+			if !ok || len(or.Args) > maxOr {
+				continue
+			}
+			if tried++; tried > maxOr || !yield(or, slices.Delete(slices.Clone(terms), i, i+1)) {
+				return
+			}
+		}
+	}
+}
 
 // orLookup is a look-up for each alternative of an OR, beside which some terms hold, by an index or by the primary key; nil where one
 // has none, or all together do not find fewer than least rows.
-func orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.Lookup {
-	if len(or.Args) > maxOr {
-		return nil
-	}
+func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, rows, least float64) *plan.Lookup {
 	all := &plan.Lookup{}
 	for _, x := range or.Args {
+		if p.alive() != nil {
+			return nil
+		}
 		terms := slices.Concat(conjuncts(x), beside)
 		one := &plan.Lookup{}
 		if one.Keys, _ = findKeys(t, terms, false); !one.Keys.Keys() {
-			one = indexLookup(t, terms, rows, least)
+			one = p.indexLookup(t, terms, rows, least)
 		}
 		if one == nil {
 			return nil

@@ -31,10 +31,10 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 	}
 	a, left := findKeys(t, slices.Concat(guards, terms), false)
 	if a.All {
-		findEntries(a, terms)
-		for i, term := range terms {
-			if or, ok := term.(*expr.Or); ok && a.Entries == nil {
-				findAnyEntries(a, or, slices.Delete(slices.Clone(terms), i, i+1))
+		p.findEntries(a, terms)
+		for or, beside := range firstOrs(terms) {
+			if a.Entries == nil {
+				p.findAnyEntries(a, or, beside)
 			}
 		}
 	}
@@ -75,10 +75,10 @@ func guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 
 // findEntries finds a global index of which the terms of a condition give all keys, a unique one if there is one. They stay
 // in the filter.
-func findEntries(a *plan.Access, terms []expr.Expr) {
+func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if !x.Global() || x.Building || a.Entries != nil && !x.Unique {
+		if !x.Global() || x.Building || a.Entries != nil && !x.Unique || p.alive() != nil {
 			continue
 		}
 		if given, ok := impliedBy(a.Table, x, terms); !ok || len(given) > 0 {
@@ -100,10 +100,7 @@ func findEntries(a *plan.Access, terms []expr.Expr) {
 }
 
 // findAnyEntries finds unique global indexes, or keys, for all alternatives of an OR, beside which some terms hold.
-func findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr) {
-	if len(or.Args) > maxOr {
-		return
-	}
+func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr) {
 	var all []*plan.Access
 	first := -1
 	for _, x := range or.Args {
@@ -111,7 +108,7 @@ func findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr) {
 		one, _ := findKeys(a.Table, terms, false)
 		if !one.Keys() {
 			one = &plan.Access{Table: a.Table, All: true}
-			if findEntries(one, terms); one.Entries == nil || !one.Index.Unique {
+			if p.findEntries(one, terms); one.Entries == nil || !one.Index.Unique {
 				return
 			}
 			first = len(all)

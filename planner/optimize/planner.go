@@ -25,6 +25,9 @@ type Planner struct {
 	Disabled Disabled
 	// Estimates, if not nil, gets how many rows are expected of the stages.
 	Estimates map[plan.Stage]float64
+	// Grow is told of the nodes of expressions that are planned, before they are copied; its error ends planning. A
+	// query can be planned many times, and a condition for many queries. nil: nobody counts.
+	Grow func(nodes int) error
 	// Joins says that there are joins, which were planned by all this.
 	Joins bool
 	// Programs are those of the stages that were made. Who has the plan encodes them.
@@ -143,6 +146,14 @@ func (p *Planner) step() error {
 			WithHint("Queries of WITH that are named more than once are planned once where they are MATERIALIZED.")
 	}
 	return p.alive()
+}
+
+// grow counts nodes that are planned.
+func (p *Planner) grow(nodes int) error {
+	if p.Grow == nil {
+		return nil
+	}
+	return p.Grow(nodes)
 }
 
 // alive fails when nobody waits for the plan any more.

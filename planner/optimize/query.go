@@ -13,6 +13,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.step(); err != nil {
 		return nil, err
 	}
+	if err := p.grow(q.Size()); err != nil {
+		return nil, err
+	}
 	if early, columns, err := postpone(q); early != nil || err != nil {
 		if err != nil {
 			return nil, err

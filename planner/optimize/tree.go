@@ -136,6 +136,9 @@ func (j *joining) join(r *logical.Join, below bool) (node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := j.planner.grow(expr.Size(r.On)); err != nil {
+		return nil, err
+	}
 	on, err := j.conditions(r.On)
 	if err != nil {
 		return nil, err
@@ -167,6 +170,9 @@ func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 		j.params[p] = x
 	}
 	if err := j.planner.step(); err != nil {
+		return nil, err
+	}
+	if err := j.planner.grow(r.Query.Size()); err != nil {
 		return nil, err
 	}
 	before := len(j.all)
@@ -265,17 +271,17 @@ func (j *joining) resolve(x expr.Expr) (expr.Expr, error) {
 		return x, nil
 	}
 	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		var meant expr.Expr
 		switch e := e.(type) {
 		case *expr.Column:
-			if x := j.columns[e.Index]; x != nil {
-				return x, nil
-			}
+			meant = j.columns[e.Index]
 		case *expr.Param:
-			if x := j.params[e]; x != nil {
-				return x, nil
-			}
+			meant = j.params[e]
 		}
-		return e, nil
+		if meant == nil {
+			return e, nil
+		}
+		return meant, j.planner.grow(expr.Size(meant) - 1)
 	})
 }
 

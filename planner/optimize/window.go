@@ -16,7 +16,7 @@ func (p *Planner) windows(r *logical.Windows, conds []condition) (stage plan.Sta
 	for _, c := range conds {
 		var inner *logical.Select
 		if ofPartitions(r, c.Expr) {
-			if inner, err = pushed(q, r.Base, c.Expr); err != nil {
+			if inner, err = p.pushed(q, r.Base, c.Expr); err != nil {
 				return nil, nil, err
 			}
 		}

@@ -55,6 +55,8 @@ type Plan struct {
 	Cacheable bool
 	// ConstantBytes is about what constants take in memory that are larger than the text they come from.
 	ConstantBytes int64
+	// GrownBytes is about what the rest takes beyond what the text tells: what views, stars and their like stand for.
+	GrownBytes int64
 	// Sampled says by which statistics joins were planned (execute.Executor.Sampled); 0: there are none.
 	Sampled uint64
 	// Estimates is, for EXPLAIN, about how many rows come out of stages, as far as that was asked for.

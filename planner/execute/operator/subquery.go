@@ -42,6 +42,10 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if err := r.evaluate(s, x.Typ, q); err != nil {
 			return datum.Datum{}, err
 		}
+		kept := r.Memory("The subquery") // until the execution ends
+		if err := kept.hold(r.context(), q.value.MemoryBytes()); err != nil {
+			return datum.Datum{}, err
+		}
 		q.known = true
 	}
 	if q.set == nil {
@@ -60,8 +64,14 @@ func (r *Runtime) bind(params []datum.Datum, s *plan.Subquery, args []datum.Datu
 	r.Env.Params = params
 }
 
+// openWork is what it costs to begin a subquery, in the units of expr.Env.Spend.
+const openWork = 4 << 10
+
 // evaluate runs a subquery.
 func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error {
+	if err := r.Env.Spend(openWork + rowWork*int64(len(r.Env.Params))); err != nil {
+		return err
+	}
 	ctx := r.context()
 	rows, err := r.Open(s.Stage)
 	if err != nil {

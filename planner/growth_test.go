@@ -1,0 +1,109 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	budget "github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// smallSession opens a session that can have some 8 MiB. run executes a query up to its Sync.
+func smallSession(t *testing.T) (run func(sql string) error, account *budget.Account) {
+	t.Helper()
+	ctx, r := context.Background(), &recorder{}
+	account = budget.New(budget.Config{Bytes: 16 << 20, Patience: time.Millisecond}).Open()
+	s, err := newBackend(t, memory.New(1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	r.format = s.Format
+	c := &client{r: r, s: s}
+	return func(sql string) error {
+		defer c.take()
+		err := c.query(ctx, sql)
+		_ = s.Sync(ctx, err != nil)
+		return err
+	}, account
+}
+
+// numbered repeats a text, in which # stands for 0, 1, .. and @ for the next number.
+func numbered(n int, text, separator string) string {
+	list := make([]string, n)
+	for i := range list {
+		list[i] = strings.NewReplacer("#", fmt.Sprint(i), "@", fmt.Sprint(i+1)).Replace(text)
+	}
+	return strings.Join(list, separator)
+}
+
+// TestGrowthTakesMemory: what a few words stand for takes from the session's memory, and is given back.
+func TestGrowthTakesMemory(t *testing.T) {
+	run, account := smallSession(t)
+	long := func(of string) string { return "greatest(" + numbered(500, of, ",") + ")" }
+	for _, sql := range []string{
+		"CREATE TABLE t (id int PRIMARY KEY, n int, v text)",
+		"CREATE TABLE wide (" + numbered(500, "c# int", ",") + ")",
+		"CREATE VIEW long AS SELECT " + long("n") + " AS x FROM t",
+		"CREATE DOMAIN checked AS int CHECK (" + long("VALUE") + " > 0)",
+		"CREATE TABLE defaults (a int, b float8 DEFAULT " + long("random()") + ")",
+		"CREATE TABLE generated (n int, m int, g int GENERATED ALWAYS AS (" + long("n") + ") STORED)",
+		"CREATE VIEW v0 AS SELECT id, n FROM t",
+		numbered(30, "CREATE VIEW v@ AS SELECT id, n + n AS n FROM v#", ";"),
+	} {
+		if err := run(sql); err != nil {
+			t.Fatalf("%.60s: %v", sql, err)
+		}
+	}
+	for name, sql := range map[string]string{
+		"columns":        "SELECT 1 FROM " + numbered(200, "wide w#", ","),
+		"whole rows":     "SELECT 1 FROM wide WHERE " + numbered(200, "wide IS NULL", " OR "),
+		"records":        "SELECT 1 FROM ROWS FROM (" + numbered(200, "json_populate_record(NULL::wide, '{}')", ",") + ")",
+		"named joins":    "SELECT 1 FROM " + strings.Repeat("(", 20) + "wide" + numbered(20, " CROSS JOIN wide w#) j#", ""),
+		"views":          "SELECT 1 FROM " + numbered(200, "long l#", ","),
+		"written views":  "UPDATE v30 SET id = 1 WHERE n = 1",
+		"domains":        "SELECT " + numbered(200, "n::checked", ",") + " FROM t",
+		"defaults":       "INSERT INTO defaults (a) VALUES " + numbered(500, "(#)", ","),
+		"generated":      "UPDATE generated SET n = " + long("m"),
+		"writes":         "WITH " + numbered(200, "d# AS (DELETE FROM wide)", ",") + " SELECT 1",
+		"planned again":  "WITH c AS NOT MATERIALIZED (SELECT " + long("n") + " FROM t LIMIT 1) SELECT 1 FROM " + numbered(400, "c c#", ","),
+		"constants":      "SELECT 1 FROM (SELECT v || '" + strings.Repeat("x", 100_000) + "' AS x FROM t) s WHERE " + long("x") + " = ''",
+		"subquery value": "SELECT " + numbered(20, "length((SELECT repeat('x', 2000000 + #)))", ","),
+	} {
+		if err := run(sql); sqlState(err) != pgerror.OutOfMemory {
+			t.Errorf("%s: %v, want 53200", name, err)
+		}
+		if held := account.Held(); held != 0 {
+			t.Errorf("%s: %d bytes are held", name, held)
+		}
+	}
+	// A condition is not said of what columns are computed from where it would double from query to query.
+	if err := run("SELECT n FROM v30 WHERE n = 1"); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestPreparedPlansTakeMemory: a prepared statement holds what its plan takes, also when its view has grown.
+func TestPreparedPlansTakeMemory(t *testing.T) {
+	run, account := smallSession(t)
+	held := func(sql string) int64 {
+		if err := run(sql); err != nil {
+			t.Fatalf("%.60s: %v", sql, err)
+		}
+		return account.Held()
+	}
+	held("CREATE TABLE t (n int); CREATE VIEW v AS SELECT n FROM t")
+	before := held("PREPARE p AS SELECT n FROM v")
+	held("CREATE OR REPLACE VIEW v AS SELECT greatest(" + numbered(5000, "n", ",") + ") AS n FROM t")
+	if after := held("EXECUTE p"); after < before+5000*64 {
+		t.Errorf("%d bytes are held, %d before", after, before)
+	}
+	if after := held("DEALLOCATE p"); after != 0 {
+		t.Errorf("%d bytes are held at the end", after)
+	}
+}
