@@ -68,7 +68,9 @@ func (n *entries) entry(env *expr.Env, row []datum.Datum) (id object.ID, values 
 	for _, k := range n.table.PrimaryKey {
 		values = append(values, row[k])
 	}
-	id, err = plan.KeyOf(n.of, values)
+	if id, err = plan.KeyOf(n.of, values); err == nil {
+		err = plan.CheckKey(id, n.index.Name)
+	}
 	return id, values, err
 }
 

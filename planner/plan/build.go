@@ -69,6 +69,9 @@ func (n *Insert) Build(env *expr.Env, i int, input []datum.Datum, serial Serial)
 		drawn = drawn || n.Table.Columns[c].Serial && n.Rows[i][c] == nil
 	}
 	id, err := KeyOf(n.Table, key)
+	if err == nil {
+		err = CheckKey(id, n.Table.Name)
+	}
 	if err != nil {
 		return Created{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // Insert creates objects. Rows are computed and checked at the coordinator
@@ -126,4 +127,17 @@ func KeyOrHex(t *catalog.Table, id object.ID) string {
 		return key
 	}
 	return fmt.Sprintf("%x", id.Key())
+}
+
+// maxKeyBytes bounds a primary key, and that of an entry in a global index. Stores, the directory, locks and caches keep
+// keys in memory, many times over.
+const maxKeyBytes = 16 << 10
+
+// CheckKey refuses the id of a new object, of a table or an index, whose key is too long.
+func CheckKey(id object.ID, of string) error {
+	if size := len(id.Key()); size > maxKeyBytes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "index row size %d exceeds maximum %d for \"%s\"", size, maxKeyBytes, of).
+			WithHint("Consider an index of a hash of the value, such as md5().")
+	}
+	return nil
 }

@@ -48,7 +48,11 @@ func (m *ModifyRows) NewID(row []datum.Datum) (object.ID, error) {
 	if m.OldRow == 0 {
 		return m.ID(row)
 	}
-	return IDOf(m.Table, row)
+	id, err := IDOf(m.Table, row)
+	if err != nil {
+		return "", err
+	}
+	return id, CheckKey(id, m.Table.Name)
 }
 
 // Upsert updates the objects that an INSERT has found in the way, as an UPDATE does. It has no Source: its rows are what
