@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -97,5 +98,29 @@ func TestStepsAreOneMove(t *testing.T) {
 	w.group.apply(&finish{move: move, fates: []fate{gone}})
 	if moves := w.group.machine.moves(); len(moves) != 1 || moves[0].Moved != 1 || moves[0].State != catalog.MoveDone {
 		t.Errorf("the moves are %+v", moves)
+	}
+}
+
+// TestBatchesOfSharedGroupsAreSmall holds that a batch has fewer groups the more tables share them.
+func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
+	const tables = 32
+	const most = maxBatchObjects / tables
+	w := newWorld(t)
+	ids := w.groups(4 * most)
+	for i := 1; i < tables; i++ {
+		spec := tableSpec(fmt.Sprint("chat", i), false)
+		spec.Table.Placement.Columns, spec.Table.Placement.Group = []int{0}, catalog.Group{Name: "rooms", Columns: 1}
+		w.group.apply(&createTable{Request: RequestID{78, byte(i)}, Spec: spec})
+	}
+	w.whole(2, 0, ids[:2*most]...)
+	w.group.apply(&beginReleases{ids: ids[2*most:]})
+	batches := w.group.machine.work().batches
+	for _, b := range batches {
+		if spans := w.group.machine.groupSpans(&b); len(spans) != maxBatchObjects {
+			t.Errorf("a batch of %d groups has %d spans", len(b.ids), len(spans))
+		}
+	}
+	if len(batches) != 3 {
+		t.Errorf("there are %d batches, not two moves and a release", len(batches))
 	}
 }

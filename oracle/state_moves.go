@@ -30,13 +30,14 @@ func (t *tx) beginMoves(c *beginMoves) []intent {
 	}
 	batches := make(map[source]*batch)
 	var order []*batch
+	most := t.batchBounds()
 	for i, id := range c.ids {
 		from, answer := t.whereFrom(c, i)
 		if from != 0 {
 			key := source{from, id.Table()}
 			b := batches[key]
 			switch {
-			case c.whole && (b == nil || len(b.ids) >= each):
+			case c.whole && (b == nil || len(b.ids) >= min(each, most(key.table))):
 				b = t.makeBatch(key, c.to)
 			case b == nil:
 				b = t.newBatch(key, c.to)
@@ -57,6 +58,24 @@ func (t *tx) beginMoves(c *beginMoves) []intent {
 		t.saveBatch(b)
 	}
 	return answers
+}
+
+// batchBounds returns a function that tells how many ids of a table, or of groups, one batch may have. A partition looks for
+// the rows of each group in each table that shares them, all in one entry of its log.
+func (t *tx) batchBounds() func(object.TableID) int {
+	var members map[object.TableID]int // counted when the first groups are asked about
+	return func(id object.TableID) int {
+		if t.tables[id] != nil {
+			return maxBatchObjects
+		}
+		if members == nil {
+			members = make(map[object.TableID]int)
+			for _, table := range t.tables {
+				members[table.Placement.Group.ID]++
+			}
+		}
+		return max(1, maxBatchObjects/max(1, members[id]))
+	}
 }
 
 // reasonAt returns the nth of reasons, if there are any.
@@ -203,7 +222,7 @@ func (t *tx) join(b *batch, id object.ID, reason ...string) intent {
 func (t *tx) beginReleases(c *beginReleases) int {
 	batches := make(map[source]*batch)
 	var order []*batch
-	n := 0
+	n, most := 0, t.batchBounds()
 	for _, id := range c.ids {
 		table := t.placed(id.Table())
 		if table == nil || table.Fenced || t.busyIn(id) != nil {
@@ -222,7 +241,7 @@ func (t *tx) beginReleases(c *beginReleases) int {
 			batches[key] = b
 			order = append(order, b)
 		}
-		if !t.join(b, id).busy {
+		if len(b.ids) < most(key.table) && !t.join(b, id).busy {
 			n++
 		}
 	}

@@ -90,9 +90,13 @@ func (v *Schema) GroupSpans(group object.ID) []command.Span {
 // KnowsSpans reports whether a Depart of groups names all spans where their rows may be: a table
 // may have got the groups since it was sent.
 func (v *Schema) KnowsSpans(b *command.Depart) bool {
+	named := make(map[command.Span]bool, len(b.Spans))
+	for _, s := range b.Spans {
+		named[s] = true
+	}
 	for _, id := range b.Objects {
 		for _, s := range v.GroupSpans(id) {
-			if !slices.Contains(b.Spans, s) {
+			if !named[s] {
 				return false
 			}
 		}
