@@ -167,6 +167,7 @@ type Binder struct {
 	rowTypes       rowTypes
 	format         datum.Format // of literals
 	constants      int64        // see constant
+	depth, deepest int          // of expressions; see nest
 	grown, granted int64        // see grow
 	literals       *expr.Literals
 	tables         []*catalog.Table

@@ -41,6 +41,39 @@ func (b *Binder) Expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	if err := b.step(); err != nil {
 		return nil, err
 	}
+	if err := b.nest(1); err != nil {
+		return nil, err
+	}
+	b.depth++
+	x, err := b.expr(e, p)
+	b.depth--
+	return x, err
+}
+
+// maxNesting bounds how deep expressions are nested together with those of the views and the queries of WITH that they read.
+// They are evaluated within one another, and a goroutine whose stack is full ends the process.
+const maxNesting = 10_000
+
+// nest notes that what is bound now has so many levels of expressions in it.
+func (b *Binder) nest(levels int) error {
+	if b.deepest = max(b.deepest, b.depth+levels); b.depth+levels > maxNesting {
+		return pgerror.New("54001", "stack depth limit exceeded").
+			WithHint("With those of views and of queries of WITH, expressions may be nested %d levels deep.", maxNesting)
+	}
+	return nil
+}
+
+// levelsOf binds something, and returns how many levels of expressions it has.
+func (b *Binder) levelsOf(bind func() error) (int, error) {
+	around := b.deepest
+	b.deepest = b.depth
+	err := bind()
+	levels := b.deepest - b.depth
+	b.deepest = max(b.deepest, around)
+	return levels, err
+}
+
+func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		x, err := b.literal(e)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -77,6 +78,20 @@ func TestNestedRecursionIsBoundOnce(t *testing.T) {
 		}
 		if _, err := newTestCatalog().bind(text, nil); err != nil {
 			t.Errorf("%s: %v", form, err)
+		}
+	}
+}
+
+// TestNestingAddsUp: queries of WITH that ask one another are evaluated within one another, so their depths count together.
+func TestNestingAddsUp(t *testing.T) {
+	for queries, want := range map[int]string{8: "", 12: "54001"} {
+		text := "with c0 as (select 1 as n)"
+		for i := range queries {
+			text += fmt.Sprintf(", c%d as materialized (select %s (select n from c%d) as n)", i+1, strings.Repeat("- ", 1000), i)
+		}
+		_, err := newTestCatalog().bind(fmt.Sprintf("%s select n from c%d", text, queries), nil)
+		if e := pgerror.As(err); (err == nil) != (want == "") || e != nil && e.Code != want {
+			t.Errorf("%d queries: %v, want %q", queries, err, want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ type withQuery struct {
 	// rows that came last.
 	working bool
 	again   bool // it has
+	levels  int  // of its expressions; see Binder.nest
 }
 
 // withScope holds the queries of one WITH clause that names can mean.
@@ -56,9 +57,11 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 		}
 		s, ok := c.Query.(*ast.Select)
 		if !ok {
-			if err := b.withChange(c, l); err != nil {
+			levels, err := b.levelsOf(func() error { return b.withChange(c, l) })
+			if err != nil {
 				return err
 			}
+			scope.queries[c.Name].levels = levels
 			continue
 		}
 		q := &withQuery{With: &logical.With{Name: c.Name, Hint: c.Materialized}, clause: c, frame: l.frame()}
@@ -66,10 +69,11 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 			scope.queries[c.Name] = q // within itself it means itself
 		}
 		uses, steps := l.uses(), b.steps
-		if err := b.withOne(q, s, l, w.Recursive); err != nil {
+		levels, err := b.levelsOf(func() error { return b.withOne(q, s, l, w.Recursive) })
+		if err != nil {
 			return err
 		}
-		q.Dependent = l.uses() != uses || b.steps != steps
+		q.levels, q.Dependent = levels, l.uses() != uses || b.steps != steps
 		scope.queries[c.Name] = q
 	}
 	return nil
@@ -281,6 +285,9 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear more than once", q.Name).At(e.Position())
 	case q.Dependent && f.scope.level.frame() != q.frame:
 		return nil, pgerror.NotSupported("a WITH query that depends on an outer query, within a subquery").At(e.Position())
+	}
+	if err := b.nest(q.levels); err != nil {
+		return nil, err
 	}
 	name := q.Name
 	if e.Alias != "" {
