@@ -11,8 +11,8 @@ import (
 
 // dateFields are the template patterns of to_char and to_date, so that the first
 // that fits is the longest.
-const dateFields = "A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 HH24 HH12 HH IDDD ID IW IYYY IYY IY I J " +
-	"MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y"
+var dateFields = strings.Fields("A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 HH24 HH12 HH IDDD ID IW IYYY IYY IY I J " +
+	"MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y")
 
 // dateTemplate is a template for dates and times. fx is exact mode.
 type dateTemplate struct {
@@ -111,8 +111,8 @@ func appendLiteral(items []dateItem, s string) ([]dateItem, string) {
 // dateField finds the field that s begins with, in upper or lower case, or
 // capitalised where it is a name.
 func dateField(s string) (field, written string) {
-	for f := range strings.SplitSeq(dateFields, " ") {
-		if len(s) < len(f) {
+	for _, f := range dateFields {
+		if len(s) < len(f) || s[0]&^('a'-'A') != f[0] {
 			continue
 		}
 		w := s[:len(f)]
