@@ -61,19 +61,22 @@ func TestGrowthTakesMemory(t *testing.T) {
 		}
 	}
 	for name, sql := range map[string]string{
-		"columns":        "SELECT 1 FROM " + numbered(200, "wide w#", ","),
-		"whole rows":     "SELECT 1 FROM wide WHERE " + numbered(200, "wide IS NULL", " OR "),
-		"records":        "SELECT 1 FROM ROWS FROM (" + numbered(200, "json_populate_record(NULL::wide, '{}')", ",") + ")",
-		"named joins":    "SELECT 1 FROM " + strings.Repeat("(", 20) + "wide" + numbered(20, " CROSS JOIN wide w#) j#", ""),
-		"views":          "SELECT 1 FROM " + numbered(200, "long l#", ","),
-		"written views":  "UPDATE v30 SET id = 1 WHERE n = 1",
-		"domains":        "SELECT " + numbered(200, "n::checked", ",") + " FROM t",
-		"defaults":       "INSERT INTO defaults (a) VALUES " + numbered(500, "(#)", ","),
-		"generated":      "UPDATE generated SET n = " + long("m"),
-		"writes":         "WITH " + numbered(200, "d# AS (DELETE FROM wide)", ",") + " SELECT 1",
-		"planned again":  "WITH c AS NOT MATERIALIZED (SELECT " + long("n") + " FROM t LIMIT 1) SELECT 1 FROM " + numbered(400, "c c#", ","),
-		"constants":      "SELECT 1 FROM (SELECT v || '" + strings.Repeat("x", 100_000) + "' AS x FROM t) s WHERE " + long("x") + " = ''",
-		"subquery value": "SELECT " + numbered(20, "length((SELECT repeat('x', 2000000 + #)))", ","),
+		"columns":           "SELECT 1 FROM " + numbered(200, "wide w#", ","),
+		"whole rows":        "SELECT 1 FROM wide WHERE " + numbered(200, "wide IS NULL", " OR "),
+		"records":           "SELECT 1 FROM ROWS FROM (" + numbered(200, "json_populate_record(NULL::wide, '{}')", ",") + ")",
+		"named joins":       "SELECT 1 FROM " + strings.Repeat("(", 20) + "wide" + numbered(20, " CROSS JOIN wide w#) j#", ""),
+		"views":             "SELECT 1 FROM " + numbered(200, "long l#", ","),
+		"written views":     "UPDATE v30 SET id = 1 WHERE n = 1",
+		"domains":           "SELECT " + numbered(200, "n::checked", ",") + " FROM t",
+		"defaults":          "INSERT INTO defaults (a) VALUES " + numbered(500, "(#)", ","),
+		"generated":         "UPDATE generated SET n = " + long("m"),
+		"writes":            "WITH " + numbered(200, "d# AS (DELETE FROM wide)", ",") + " SELECT 1",
+		"planned again":     "WITH c AS NOT MATERIALIZED (SELECT " + long("n") + " FROM t LIMIT 1) SELECT 1 FROM " + numbered(400, "c c#", ","),
+		"constants":         "SELECT 1 FROM (SELECT v || '" + strings.Repeat("x", 100_000) + "' AS x FROM t) s WHERE " + long("x") + " = ''",
+		"row's subqueries":  "SELECT concat(" + numbered(20, "length((SELECT repeat('x', 2000000 + g + #)))", ",") + ") FROM generate_series(1, 1) g",
+		"nested subqueries": "SELECT " + numbered(20, "(SELECT left(repeat('x', 2000000 + g + #), length(", "") + "'x'" + strings.Repeat(")))", 20) + " FROM generate_series(1, 1) g",
+		"parameters":        "WITH c0 AS (SELECT 1 AS n), " + numbered(20, "c@ AS MATERIALIZED (SELECT "+strings.Repeat("generate_series(1, ", 30)+"n"+strings.Repeat(")", 30)+" AS n FROM c#)", ",") + " SELECT n FROM c20",
+		"subquery value":    "SELECT " + numbered(20, "length((SELECT repeat('x', 2000000 + #)))", ","),
 	} {
 		if err := run(sql); sqlState(err) != pgerror.OutOfMemory {
 			t.Errorf("%s: %v, want 53200", name, err)

@@ -22,6 +22,9 @@ const (
 	answerBytes    = 96 // is about what one takes beside its key and its value
 )
 
+// maxAnswerKey bounds the arguments whose value is kept: each subquery has room for its last key, which is not counted.
+const maxAnswerKey = 4 << 10
+
 // find returns the value for some arguments. It may have been another one that they equal: they are told apart by how they are
 // written, as 1.0 and 1.
 func (a *answers) find(s *plan.Subquery, args []datum.Datum) (datum.Datum, bool) {
@@ -30,6 +33,13 @@ func (a *answers) find(s *plan.Subquery, args []datum.Datum) (datum.Datum, bool)
 			a.memory.Release()
 			a.known = nil
 		}
+		return datum.Datum{}, false
+	}
+	size := int64(0)
+	for i := range args {
+		size += args[i].LeastBytes()
+	}
+	if size > maxAnswerKey {
 		return datum.Datum{}, false
 	}
 	a.key = datum.AppendTuple(a.key, args)

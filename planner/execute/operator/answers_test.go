@@ -53,3 +53,12 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 }
+
+// TestLargeArgumentsAreNotKept: a plan may have thousands of subqueries, and none keeps a copy of a large value.
+func TestLargeArgumentsAreNotKept(t *testing.T) {
+	var a answers
+	a.find(&plan.Subquery{Repeatable: true}, []datum.Datum{datum.NewText(strings.Repeat("x", 2*maxAnswerKey))})
+	if cap(a.key) > maxAnswerKey {
+		t.Errorf("the key takes %d bytes", cap(a.key))
+	}
+}

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -12,7 +11,7 @@ import (
 type applied struct {
 	run    *Runtime
 	plan   *plan.Apply
-	memory Memory // of the left row
+	memory Memory // of the left row, and params
 
 	right  Rows // of the current left row; nil: none
 	params []datum.Datum
@@ -24,12 +23,14 @@ func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
 
 func (a *applied) begin(ctx context.Context, left []datum.Datum) error {
 	a.close()
-	err := a.memory.Need(ctx, RowBytes(left))
-	if err != nil {
+	if err := a.memory.Need(ctx, RowBytes(left)); err != nil {
 		return err
 	}
 	env := a.run.Env
-	params := slices.Clone(env.Params) // partitions may still have what was sent before
+	params, err := a.run.ownParams(&a.memory)
+	if err != nil {
+		return err
+	}
 	for _, b := range a.plan.Bind {
 		env.Row = left
 		if params[b.Param], err = b.Value.Eval(env); err != nil {
@@ -52,6 +53,7 @@ func (a *applied) close() {
 		a.right.Close()
 		a.right = nil
 	}
+	a.params = nil
 	a.memory.Release()
 }
 

@@ -39,7 +39,8 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 // makeFilter makes the Bloom filter of the right rows.
 func (r *joinRows) makeFilter(ctx context.Context) error {
 	size := expr.BloomBytes(len(r.right.entries))
-	if err := r.memory.Need(ctx, 2*int64(size)); err != nil {
+	params := int64(len(r.run.Env.Params)) * datum.SlotBytes // see Filtered
+	if err := r.memory.Need(ctx, 2*int64(size)+params); err != nil {
 		return err
 	}
 	bloom, f := make(expr.Bloom, size), r.plan.Filter
@@ -58,6 +59,9 @@ func (r *joinRows) makeFilter(ctx context.Context) error {
 
 // Filtered returns the parameters of a scan with the filters that joins have made for it.
 func (r *Runtime) Filtered(s *plan.Scan) []datum.Datum {
+	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { return !r.filters[p].IsNull() }) {
+		return r.Env.Params
+	}
 	params := slices.Clone(r.Env.Params)
 	for _, p := range s.Filters {
 		params[p.Index] = r.filters[p]

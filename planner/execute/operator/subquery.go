@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -30,11 +31,20 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if value, known := q.answers.find(s, args); known {
 			return value, nil
 		}
-		r.bind(slices.Clone(r.Env.Params), s, args) // partitions may still have what was sent before
+		held := r.Memory("The subquery")
+		defer held.Release()
+		params, err := r.ownParams(&held)
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		r.bind(params, s, args)
 		var once subquery
-		err := r.evaluate(s, x.Typ, &once)
-		if err == nil {
-			q.answers.add(r, once.value)
+		if err := r.evaluate(s, x.Typ, &once); err != nil {
+			return datum.Datum{}, err
+		}
+		q.answers.add(r, once.value)
+		if size := once.value.MemoryBytes(); size > smallValue {
+			err = r.Values.Add(r.context(), size)
 		}
 		return once.value, err
 	}
@@ -43,7 +53,11 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 			return datum.Datum{}, err
 		}
 		kept := r.Memory("The subquery") // until the execution ends
-		if err := kept.hold(r.context(), q.value.MemoryBytes()); err != nil {
+		size := q.value.MemoryBytes()
+		if q.set != nil {
+			size += int64(len(r.Env.Params)) * datum.SlotBytes
+		}
+		if err := kept.hold(r.context(), size); err != nil {
 			return datum.Datum{}, err
 		}
 		q.known = true
@@ -54,6 +68,15 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	q.params = append(q.params[:0], r.Env.Params...)
 	r.bind(q.params, s, args)
 	return q.set.test(r, s)
+}
+
+// ownParams copies the parameters for a part of the plan that gives some other values: partitions may still have what was
+// sent before. A plan with thousands of such parts has thousands of parameters.
+func (r *Runtime) ownParams(m *Memory) ([]datum.Datum, error) {
+	if err := m.hold(r.context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
+		return nil, err
+	}
+	return slices.Clone(r.Env.Params), nil
 }
 
 // bind has the subquery know the outer row's values.
@@ -67,11 +90,20 @@ func (r *Runtime) bind(params []datum.Datum, s *plan.Subquery, args []datum.Datu
 // openWork is what it costs to begin a subquery, in the units of expr.Env.Spend.
 const openWork = 4 << 10
 
+// smallValue is the size up to which the value of a subquery is not counted for the outer row, as those of functions are not.
+const smallValue = 64 << 10
+
 // evaluate runs a subquery.
 func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error {
 	if err := r.Env.Spend(openWork + rowWork*int64(len(r.Env.Params))); err != nil {
 		return err
 	}
+	if r.Values != nil && r.Values.Bytes() > 0 { // the outer row's stay while those of the subquery's rows come and go
+		outer := memory.Hold{Account: r.Values.Account}
+		outer.TakeOver(r.Values)
+		defer r.Values.TakeOver(&outer)
+	}
+	defer r.Values.Release()
 	ctx := r.context()
 	rows, err := r.Open(s.Stage)
 	if err != nil {
