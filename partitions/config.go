@@ -166,6 +166,9 @@ func (c Config) withDefaults() Config {
 	if c.HoldTime == 0 {
 		c.HoldTime = 50 * time.Millisecond
 	}
+	if c.State.Programs == nil {
+		c.State.Programs = state.NewPrograms()
+	}
 	if c.RecoverAfter == 0 {
 		c.RecoverAfter = 3 * time.Second
 	}

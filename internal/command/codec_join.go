@@ -17,7 +17,7 @@ func appendJoin(dst []byte, j *Join) []byte {
 	return dst
 }
 
-func (r *reader) join() Join {
+func (r *programReader) join() Join {
 	j := Join{Kind: JoinKind(r.byte()), Table: object.TableID(r.uint32()), Schema: object.SchemaVersion(r.uint()), Base: r.int(), Keys: r.int()}
 	j.Filter, j.Cond, j.Where = r.optional(), r.optional(), r.optional()
 	n := r.count(2)
@@ -37,7 +37,7 @@ func appendOptional(dst []byte, e expr.Expr) []byte {
 	return appendExpr(append(dst, 1), e)
 }
 
-func (r *reader) optional() expr.Expr {
+func (r *programReader) optional() expr.Expr {
 	if !r.bool() {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
@@ -88,8 +89,11 @@ func AppendProgram(dst []byte, p *Program) []byte {
 }
 
 // DecodeProgram is the inverse of EncodeProgram. The program keeps nothing of b.
-func DecodeProgram(b []byte) (*Program, error) {
-	r := reader{b: b}
+func DecodeProgram(b []byte) (*Program, error) { return DecodeProgramWithin(context.Background(), b) }
+
+// DecodeProgramWithin is DecodeProgram for what may be large: it fails soon after ctx has ended.
+func DecodeProgramWithin(ctx context.Context, b []byte) (*Program, error) {
+	r := programReader{reader{b: b}, ctx}
 	p := new(Program)
 	for last := byte(0); r.more() && r.err == nil; {
 		part := r.byte()
@@ -151,12 +155,18 @@ func appendExpr(dst []byte, e expr.Expr) []byte {
 	return appendString(dst, expr.Append(nil, e))
 }
 
-func (r *reader) expr() expr.Expr {
+// programReader reads a program.
+type programReader struct {
+	reader
+	ctx context.Context
+}
+
+func (r *programReader) expr() expr.Expr {
 	b := r.take(r.uint())
 	if r.err != nil {
 		return nil
 	}
-	e, err := expr.Decode(b)
+	e, err := expr.DecodeWithin(r.ctx, b)
 	if err != nil {
 		r.fail("expression: " + err.Error())
 		return nil

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -67,12 +68,19 @@ func Equal(a, b Expr) bool {
 
 // Decode is the inverse of Append for all of b. It fails with XX001 on bytes
 // that are none, never panics, and is bounded by MaxDepth and MaxNodes.
-func Decode(b []byte) (Expr, error) {
-	e, rest, err := DecodeFirst(b)
-	if err == nil && len(rest) > 0 {
-		return nil, malformed()
+func Decode(b []byte) (Expr, error) { return DecodeWithin(context.Background(), b) }
+
+// DecodeWithin is Decode for what may be large: it fails with the error of ctx soon after that has ended.
+func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
+	r := &reader{b: b, ctx: ctx}
+	e := r.expr(0)
+	if len(r.b) > 0 {
+		r.fail(malformed())
 	}
-	return e, err
+	if r.err != nil {
+		return nil, r.err
+	}
+	return e, nil
 }
 
 // DecodeFirst decodes the expression that b begins with, and returns the rest.
@@ -92,6 +100,7 @@ type reader struct {
 	b     []byte
 	err   error
 	nodes int
+	ctx   context.Context // nil: it does not end
 
 	inDomain bool // what is read is a condition of a domain
 }
@@ -264,6 +273,10 @@ func (r *reader) expr(depth int) Expr {
 	}
 	if r.nodes++; depth > MaxDepth || r.nodes > MaxNodes {
 		r.fail(malformed())
+		return nil
+	}
+	if r.nodes%1024 == 1 && r.ctx != nil && r.ctx.Err() != nil {
+		r.fail(r.ctx.Err())
 		return nil
 	}
 	build := r.head(tag)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -249,6 +250,9 @@ func (m *Machine) bounded(v *schema.Schema, w *command.Write) bool {
 	t := v.Tables[w.Table]
 	if t == nil || t.Desc.Version != w.Schema {
 		return true // it is refused
+	}
+	if len(w.Program) > compute.MaxBoundedBytes {
+		return false
 	}
 	prog, err := m.Programs.Get(w.Program)
 	if err != nil {

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 )
 
 // Limits bound what one command and one read may do. Those of commands are the
@@ -14,8 +15,8 @@ type Limits struct {
 	// GroupBytes bounds what a read gathers for groups, first rows or distinct rows
 	// before it lets go of it. Default: 8 MiB.
 	GroupBytes int
-	// Programs bounds the decoded programs that are kept. Default: 1024.
-	Programs int
+	// Programs keeps decoded programs. Default: NewPrograms, for this machine alone.
+	Programs *compute.Cache
 	// RecentBytes bounds the objects that are kept in memory because commands or reads
 	// have found them in the store. Default: 8 MiB.
 	RecentBytes int
@@ -84,8 +85,8 @@ func (l Limits) withDefaults() Limits {
 	if l.GroupBytes == 0 {
 		l.GroupBytes = 8 << 20
 	}
-	if l.Programs == 0 {
-		l.Programs = 1024
+	if l.Programs == nil {
+		l.Programs = NewPrograms()
 	}
 	if l.RecentBytes == 0 {
 		l.RecentBytes = 8 << 20
@@ -101,3 +102,6 @@ func (l Limits) withDefaults() Limits {
 	}
 	return l
 }
+
+// NewPrograms makes a cache of programs that machines can share.
+func NewPrograms() *compute.Cache { return compute.NewCache(4096) }

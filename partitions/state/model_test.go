@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -498,7 +499,7 @@ func (w *world) replay(f *fixture, want map[string]string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	m := New(object.PartitionID(space.Group()), Limits{Programs: 1, RecentBytes: 16 << 10}, Events{})
+	m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1), RecentBytes: 16 << 10}, Events{})
 	if err := m.Open(space); err != nil {
 		w.t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/objects"
@@ -1102,7 +1103,7 @@ func (b *bank) replay(f *fixture, want map[string]string) {
 		b.t.Fatal(err)
 	}
 	open := func() *Machine {
-		m := New(object.PartitionID(space.Group()), Limits{Programs: 1, RecentBytes: 16 << 10, StagedBytes: -1}, Events{})
+		m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1), RecentBytes: 16 << 10, StagedBytes: -1}, Events{})
 		if err := m.Open(space); err != nil {
 			b.t.Fatal(err)
 		}

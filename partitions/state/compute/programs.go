@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -48,13 +49,13 @@ type Program struct {
 	Bounded bool
 }
 
-// maxBoundedBytes bounds a program whose cost is known. It decides only what is proposed, so it may change.
-const maxBoundedBytes = 16 << 10
+// MaxBoundedBytes bounds a program whose cost is known. It decides only what is proposed, so it may change.
+const MaxBoundedBytes = 16 << 10
 
 var emptyProgram = &Program{Needed: datum.Columns{}, Passed: datum.Columns{}, Decoded: datum.Columns{}, Bounded: true}
 
-func makeProgram(b []byte) (*Program, error) {
-	decoded, err := command.DecodeProgram(b)
+func makeProgram(ctx context.Context, b []byte) (*Program, error) {
+	decoded, err := command.DecodeProgramWithin(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func makeProgram(b []byte) (*Program, error) {
 			expr.Columns(e, used)
 		}
 	}
-	p.Bounded = len(b) <= maxBoundedBytes && !p.Beside && len(p.Checks) == 0
+	p.Bounded = len(b) <= MaxBoundedBytes && !p.Beside && len(p.Checks) == 0
 	weigh := func(e expr.Expr) {
 		if e != nil {
 			nodes, ok := expr.Bounded(e)
@@ -151,9 +152,10 @@ func (p *Program) plainColumns() []int {
 
 // Cache keeps decoded programs by their bytes, and time formats by their names.
 // It holds two generations, so that what is used stays. Nothing depends on what it
-// holds but time.
+// holds but time. The partitions of a node share one.
 type Cache struct {
-	limit int
+	limit   int
+	loading chan struct{} // holds something while Load decodes
 
 	mu      sync.RWMutex // guards what follows
 	young   map[string]*Program
@@ -165,25 +167,55 @@ type Cache struct {
 // programBytes bounds the bytes of the programs of one generation.
 const programBytes = 8 << 20
 
+// NewCache makes a cache for so many programs of a generation.
 func NewCache(limit int) *Cache {
-	return &Cache{limit: limit, young: make(map[string]*Program), formats: make(map[string]*datum.Format)}
+	return &Cache{limit: limit, loading: make(chan struct{}, 1), young: make(map[string]*Program), formats: make(map[string]*datum.Format)}
+}
+
+// Load is called before Get by who works beside the log. It decodes a large program, unless ctx ends, whose error it returns then.
+// That is done for one at a time: the partitions that a statement asks need it once, and all others together take the memory of one.
+func (c *Cache) Load(ctx context.Context, b []byte) error {
+	if len(b) <= MaxBoundedBytes {
+		return nil
+	}
+	if young, old := c.find(b); young != nil || old != nil {
+		return nil
+	}
+	select {
+	case c.loading <- struct{}{}:
+		defer func() { <-c.loading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if _, failure := c.get(ctx, b); failure != nil { // Get will say so, if it is the program's
+		return ctx.Err()
+	}
+	return nil
+}
+
+func (c *Cache) find(b []byte) (young, old *Program) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if young = c.young[string(b)]; young == nil {
+		old = c.old[string(b)]
+	}
+	return young, old
 }
 
 // Get returns the program of the bytes. An error is for the client.
-func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) {
+func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) { return c.get(context.Background(), b) }
+
+func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
 	if len(b) == 0 {
 		return emptyProgram, nil
 	}
-	c.mu.RLock()
-	p := c.young[string(b)]
-	old := c.old[string(b)]
-	c.mu.RUnlock()
+	p, old := c.find(b)
 	if p != nil {
 		return p, nil
 	}
 	if p = old; p == nil {
 		var err error
-		if p, err = makeProgram(b); err != nil {
+		if p, err = makeProgram(ctx, b); err != nil {
 			return nil, AsError(err)
 		}
 	}

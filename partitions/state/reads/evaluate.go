@@ -144,6 +144,9 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 	q.taken = 0
 	on := newSketch(ctx, s, view.Overlay, q.held)
 	defer func() { q.taken = on.counted() }()
+	if err := q.m.Programs.Load(ctx, write.Program); err != nil {
+		return err
+	}
 	o := new(writes.Writing)
 	refusal, failure := o.Begin(write, on, q.schema, q.m.Programs, w)
 	if refusal != nil || failure != nil {

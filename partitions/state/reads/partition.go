@@ -20,7 +20,8 @@ import (
 
 // Config bounds what readers use. All of it is set; see state.Limits.
 type Config struct {
-	ChunkBytes, GroupBytes, RecentBytes, ColumnBytes, Programs int
+	ChunkBytes, GroupBytes, RecentBytes, ColumnBytes int
+	Programs                                         *compute.Cache
 
 	Memory   *memory.Budget
 	Turns    *turns.Turns
@@ -50,7 +51,7 @@ type Partition struct {
 // Configure makes it ready for Reset. intents are those of transactions that are under way.
 func (m *Partition) Configure(c Config, intents *locks.Intents) {
 	m.Config, m.intents = c, intents
-	m.Programs, m.columns = compute.NewCache(c.Programs), columns.New(c.ColumnBytes)
+	m.Programs, m.columns = c.Programs, columns.New(c.ColumnBytes)
 }
 
 // Reset forgets what is kept in memory, until Start.

@@ -236,6 +236,9 @@ func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
 // that the read names.
 func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	q.started = true
+	if err := q.m.Programs.Load(ctx, q.read.Program); err != nil {
+		return err
+	}
 	prog, failure := q.m.Programs.Get(q.read.Program)
 	if failure != nil {
 		return failure
