@@ -1,0 +1,168 @@
+package dialect
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Normalize returns a statement without its comments and with $n in place of its constants, cut to most bytes,
+// and a number for it that is not 0. Statements have the same number, on all nodes, if they differ in nothing but
+// constants, comments, white space and the case of words.
+//
+// What is no value stays: the 1 of ORDER BY 1, and the 20 of varchar(20).
+func Normalize(text string, most int) (normal string, id int64) {
+	n := normalizer{lexer: lexer{src: text}, next: lastParam(text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
+	for t := n.read(); t.kind != kindEnd; t = n.read() {
+		if len(n.out) > 0 && len(n.out) < most {
+			n.space(text[n.last.end:t.start])
+		}
+		if t.symbol("-") && n.operandFollows() && isNumber(n.ahead()) {
+			t = n.read()
+		}
+		written, meant := text[t.start:t.end], t.text
+		switch {
+		case n.constant(&t):
+			written = "$" + strconv.Itoa(n.next)
+			meant = written
+			n.next++
+		case t.kind == kindParam:
+			meant = written
+		}
+		n.out = append(n.out, written[:min(len(written), max(0, most-len(n.out)))]...)
+		n.mix(meant)
+		n.pass(t)
+	}
+	return strings.ToValidUTF8(string(n.out[:min(len(n.out), most)]), ""), int64(n.hash | 1)
+}
+
+// normalizer goes through the tokens of a statement.
+type normalizer struct {
+	lexer lexer
+	out   []byte
+	hash  uint64
+	next  int // the number of the next constant
+
+	first, last token
+	depth       int // of parentheses
+	// keys is 1 + the depth of the list of an ORDER BY or GROUP BY that is being read; 0: none is.
+	keys int
+	// modifiers says that those of a type are being read.
+	modifiers bool
+	// options says that the statement sets parameters or options, whose values may be bare words.
+	options bool
+}
+
+// read returns the next token. What cannot be read ends the text.
+func (n *normalizer) read() token {
+	t, err := n.lexer.next()
+	if err != nil {
+		return token{}
+	}
+	return t
+}
+
+func (n *normalizer) ahead() token {
+	copied := *n
+	return copied.read()
+}
+
+// space writes what stands between two tokens.
+func (n *normalizer) space(gap string) {
+	if len(gap) > 64 || strings.ContainsAny(gap, "-/") { // it has a comment
+		gap = " "
+	}
+	n.out = append(n.out, gap...)
+}
+
+// The constants of FNV-1a.
+const fnvOffset, fnvPrime = 14695981039346656037, 1099511628211
+
+func (n *normalizer) mix(word string) {
+	for i := range len(word) {
+		n.hash = (n.hash ^ uint64(word[i])) * fnvPrime
+	}
+	n.hash *= fnvPrime // a zero byte ends the word
+}
+
+// operandFollows reports whether an expression may begin behind the last token.
+func (n *normalizer) operandFollows() bool {
+	t := &n.last
+	return t.kind == kindOp || t.kind == kindSymbol && t.text != ")" && t.text != "]" ||
+		among(t, "select", "and", "or", "between", "when", "then", "else")
+}
+
+func (n *normalizer) constant(t *token) bool {
+	switch t.kind {
+	case kindString, kindNumeric, kindBits, kindHex:
+		return true
+	case kindInteger:
+		return !n.modifiers && !n.position()
+	case kindIdent, kindKeyword:
+		if n.options && (n.last.symbol("=") || n.last.word("to") || n.last.symbol(",") && n.depth == 0) {
+			return true
+		}
+		return among(t, "true", "false", "null") && n.operandFollows() && !n.first.word("copy")
+	}
+	return false
+}
+
+// position reports whether the integer that was just read is all of a key of ORDER BY or GROUP BY.
+func (n *normalizer) position() bool {
+	if n.keys != n.depth+1 || !n.last.word("by") && !n.last.symbol(",") {
+		return false
+	}
+	t := n.ahead()
+	return t.kind == kindEnd || t.symbol(",") || t.symbol(")") ||
+		among(&t, "asc", "desc", "nulls", "having", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except")
+}
+
+// pass notes what a token says of those behind it.
+func (n *normalizer) pass(t token) {
+	switch {
+	case t.symbol("("), t.symbol("["):
+		n.depth++
+		n.modifiers = among(&n.last, "numeric", "decimal", "varchar", "char", "character", "varying", "bit", "time", "timestamp")
+	case t.symbol(")"), t.symbol("]"):
+		if n.depth--; n.keys > n.depth+1 {
+			n.keys = 0
+		}
+		n.modifiers = false
+	case t.word("by") && among(&n.last, "order", "group"):
+		n.keys = n.depth + 1
+	case n.keys == n.depth+1 && among(&t, "select", "values", "returning"):
+		n.keys = 0
+	case t.word("set") && (n.first.kind == kindEnd || n.first.word("alter")), t.word("policy") && among(&n.last, "create", "alter"):
+		n.options = true
+	case t.word("on"): // a policy of row level security has conditions
+		n.options = n.options && n.last.symbol("=")
+	}
+	if n.last = t; n.first.kind == kindEnd {
+		n.first = t
+	}
+}
+
+// among reports whether a token is one of some keywords.
+func among(t *token, words ...string) bool {
+	return t.kind == kindKeyword && slices.Contains(words, t.text)
+}
+
+func isNumber(t token) bool { return t.kind == kindInteger || t.kind == kindNumeric }
+
+// lastParam is the highest number of a parameter in a text; 0 if there is none.
+func lastParam(text string) (last int) {
+	if !strings.Contains(text, "$") {
+		return 0
+	}
+	l := lexer{src: text}
+	for {
+		t, err := l.next()
+		if err != nil || t.kind == kindEnd {
+			return last
+		}
+		if t.kind == kindParam {
+			number, _ := strconv.Atoi(t.text)
+			last = max(last, number)
+		}
+	}
+}
