@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/usage"
 )
 
 // Config bounds what sessions may keep. Zero values mean the defaults.
@@ -100,6 +101,7 @@ type Backend struct {
 	logins logins
 
 	activities activities
+	usage      usage.Table
 	snapshots  snapshots
 	indexes    pgcatalog.Indexes
 	databases  databaseViews
@@ -125,6 +127,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 		deps.Clock = systemClock{}
 	}
 	b := &Backend{cfg: cfg, deps: deps, plans: newPlanCache(cfg.Plans, cfg.PlanBytes), started: deps.Clock.Now()}
+	b.usage.Reset(usage.Key{}, b.started)
 	for name, value := range cfg.Settings {
 		s, _ := settings.Find(name)
 		if s == nil {

@@ -115,6 +115,7 @@ func (r *running) part(ctx context.Context, tree ast.Statement) (*filledPart, er
 	if in.plan == nil {
 		return nil, pgerror.New(pgerror.InternalError, "a part of a statement has no plan")
 	}
+	r.execution = in.execution
 	return &filledPart{in.plan, in.result.Tag(0)}, nil
 }
 

@@ -259,5 +259,6 @@ func (s *Session) template(ctx context.Context, st *statement) *plan.Plan {
 	if err != nil || fenced(p) || len(p.Params) != len(t.declared) {
 		return nil
 	}
+	p.Normal = st.normalized()
 	return p
 }

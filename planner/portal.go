@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -18,7 +19,8 @@ type portal struct {
 	run   running
 	begun bool
 	done  bool
-	tag   string // when it is done
+	tag   string        // when it is done
+	took  time.Duration // in calls of Execute
 
 	since    int64  // when it was made
 	serial   uint64 // tells it from earlier ones of its name
@@ -244,6 +246,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 	}
 	before := p.run.count
 	done, err := p.run.drain(ctx, maxRows, sink)
+	p.took += p.run.s.backend.deps.Clock.Now().Sub(p.run.s.began)
 	switch {
 	case err != nil:
 		p.run.s.record(&p.run, "", err)
@@ -251,6 +254,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 		p.run.s.fix() // a portal in the middle of its rows is not executed again
 	default:
 		p.run.s.record(&p.run, done.Tag, nil)
+		p.run.s.count(&p.run, done.Tag, p.took)
 		if before > 0 {
 			done.Tag = p.tagOf(p.run.count-before, done.Tag)
 		}

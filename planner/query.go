@@ -103,6 +103,9 @@ func (s *Session) query(ctx context.Context, st *statement, sink session.Sink) (
 	defer r.close()
 	done, err := s.answer(ctx, r, sink)
 	s.record(r, done.Tag, err)
+	if err == nil {
+		s.count(r, done.Tag, s.backend.deps.Clock.Now().Sub(r.since))
+	}
 	return done, err
 }
 

@@ -59,11 +59,13 @@ type running struct {
 	columns []session.Column
 	result  result
 	plan    *plan.Plan // nil for a statement that the session executes itself
-	tries   int
-	since   time.Time     // of the first start
-	given   bool          // a row was given out
-	count   int64         // rows that next has returned
-	at      []datum.Datum // the last of them; nil: it stands on none
+	// execution is the newest one of a plan, for what it has asked.
+	execution *execute.Execution
+	tries     int
+	since     time.Time     // of the first start
+	given     bool          // a row was given out
+	count     int64         // rows that next has returned
+	at        []datum.Datum // the last of them; nil: it stands on none
 	// joined says that it is part of a transaction of several statements; sum is of the rows
 	// that were given out then, in their order if they are sorted; replayed says that it
 	// is executed again.
@@ -152,7 +154,7 @@ func (r *running) startOnce(ctx context.Context) error {
 		env := &expr.Env{Format: s.now.format, Interrupt: ctx, Reserve: s.reserve, Turns: s.backend.cfg.Turns}
 		return r.input.locate(env, shift(err, r.st.offset))
 	}
-	r.result, r.plan, r.columns = x, p, p.Columns
+	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
 	if joined && asksBehindLimit(p) {
 		r.result = &page{result: x}
 	}

@@ -55,6 +55,7 @@ type Session struct {
 
 	functions    expr.Session    // what session functions answer
 	ctx          context.Context // of the call that runs; for pg_sleep and nextval
+	began        time.Time       // that call
 	sequences    map[object.OID]int64
 	lastSequence object.OID // that has given a value last
 	sizes        tableSizes
@@ -140,7 +141,8 @@ func (s *Session) Close() {
 // begin prepares for a call that executes something. The returned context ends
 // with the statement's time-out; end must be called.
 func (s *Session) begin(ctx context.Context) (context.Context, func()) {
-	s.functions.StatementTime = datum.Micros(s.backend.deps.Clock.Now())
+	s.began = s.backend.deps.Clock.Now()
+	s.functions.StatementTime = datum.Micros(s.began)
 	s.enter(untilSync)
 	s.now.format.Now = s.functions.TransactionTime
 	if s.now.timeout <= 0 {

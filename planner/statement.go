@@ -18,7 +18,7 @@ import (
 )
 
 // statement is a statement that has been parsed. It is not changed after it was
-// prepared, but for the plan that it uses.
+// prepared, but for the plan that it uses and what it is counted as.
 type statement struct {
 	name string
 	text string
@@ -30,10 +30,11 @@ type statement struct {
 	settings planSettings
 	deferred bool // bound when it is executed
 	about    session.Statement
-	sql      bool   // by PREPARE
-	whole    string // the PREPARE, or DECLARE, that text stands in; empty: text is all
-	since    int64  // when it was prepared
-	cursor   bool   // the query of DECLARE
+	sql      bool        // by PREPARE
+	whole    string      // the PREPARE, or DECLARE, that text stands in; empty: text is all
+	since    int64       // when it was prepared
+	cursor   bool        // the query of DECLARE
+	normal   plan.Normal // see normalized
 
 	// shaped is what it has in common with others, if it has literals, and literals are the
 	// parameters of a plan of theirs.

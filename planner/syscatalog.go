@@ -23,6 +23,7 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 		Session: pgcatalog.Session{
 			Actor: s.now.path.of, Path: s.now.path.schemas, Database: s.start.Database,
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
+			Usage: &s.backend.usage,
 		},
 	}
 	return s.now.path.source
@@ -78,6 +79,8 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	switch function {
 	case "pg_postmaster_start_time", "pg_conf_load_time":
 		return datum.NewTimestampTZ(datum.Micros(s.backend.started)), nil
+	case "pg_stat_statements_reset":
+		return s.resetUsage(args)
 	case "txid_current", "txid_current_if_assigned":
 		return datum.NewInt(s.transactionNumber()), nil
 	}

@@ -14,11 +14,15 @@ func Extensions() []Extension {
 	return []Extension{
 		{"plpgsql", "1.0", "PL/pgSQL procedural language"},
 		{citext, "1.6", "data type for case-insensitive character strings"},
+		{StatementsExtension, "1.10", "track planning and execution statistics of all SQL statements executed"},
 		{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
 		{"pgcrypto", "1.3", "cryptographic functions"},
 		{"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"},
 	}
 }
+
+// StatementsExtension is the extension that has views, whose names begin with its own.
+const StatementsExtension = "pg_stat_statements"
 
 // citext is the extension that has a type, and the name of that.
 const citext = "citext"

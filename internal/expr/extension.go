@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// extensionFunctions is the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto and pg_trgm. They have no
-// fixed oids in PostgreSQL.
+// extensionFunctions is the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
+// pg_stat_statements. They have no fixed oids in PostgreSQL.
 func extensionFunctions() []fun {
 	return []fun{
 		{90100, "uuid_generate_v4", "", "uuid", "v", fnx(genUUID)},
@@ -43,7 +43,27 @@ func extensionFunctions() []fun {
 		{90121, "similarity", "text,text", "float4", "", fnx(similarity)},
 		{90122, "similarity_op", "text,text", "bool", "s", fnx(similar)},
 		{90123, "similarity_dist", "text,text", "float4", "", fnx(dissimilarity)},
+		{90124, "pg_stat_statements_reset", "", "void", "vh", catalogFunction("pg_stat_statements_reset")},
+		{90125, "pg_stat_statements_reset", "oid", "void", "vh", catalogFunction("pg_stat_statements_reset")},
+		{90126, "pg_stat_statements_reset", "oid,oid", "void", "vh", catalogFunction("pg_stat_statements_reset")},
+		{90127, "pg_stat_statements_reset", "oid,oid,int8", "void", "vh", catalogFunction("pg_stat_statements_reset")},
 	}
+}
+
+// ExtensionOf is the extension that a function belongs to; empty if it is none's.
+func ExtensionOf(function string) string {
+	switch function {
+	case "digest", "hmac", "crypt", "gen_salt", "gen_random_bytes", "gen_random_uuid":
+		return "pgcrypto"
+	case "show_trgm", "similarity", "similarity_op", "similarity_dist":
+		return "pg_trgm"
+	case "pg_stat_statements", "pg_stat_statements_reset":
+		return "pg_stat_statements"
+	}
+	if strings.HasPrefix(function, "uuid_generate_") || strings.HasPrefix(function, "uuid_ns_") || function == "uuid_nil" {
+		return "uuid-ossp"
+	}
+	return ""
 }
 
 func fixedUUID(s string) fnx {

@@ -22,7 +22,7 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if expr.IsInternal(e.Name) || e.Schema != "" && e.Schema != "pg_catalog" && !setReturning(e) {
+	if expr.IsInternal(e.Name) || !b.hasFunction(e) && !setReturning(e) {
 		args, err := b.exprs(e.Args, p)
 		if err != nil {
 			return nil, err

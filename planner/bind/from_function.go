@@ -20,7 +20,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	if e.Alias != "" {
 		name = e.Alias
 	}
-	if t := catalogFunction(e.Call); t != nil && !e.Ordinality {
+	if t := b.catalogFunction(e.Call); t != nil && !e.Ordinality {
 		return b.fromVirtual(f, t, &ast.Table{Pos: ast.Pos(e.Position()), Alias: name, Columns: e.Columns})
 	}
 	l := f.lateral()
@@ -108,7 +108,7 @@ func (b *Binder) functionSeries(fn *ast.TableFunc, p *Clause) ([]*plan.Series, e
 		return b.records(fn, call, p)
 	case ok && setReturning(call):
 		return b.series(call, p)
-	case catalogFunction(fn.Call) != nil:
+	case b.catalogFunction(fn.Call) != nil:
 		return nil, pgerror.NotSupported("%s in ROWS FROM, or WITH ORDINALITY,", call.Name).At(fn.Position())
 	}
 	x, err := b.Expr(fn.Call, p)

@@ -24,10 +24,13 @@ var parameters = map[string]string{
 	"make_timestamp":         "year month mday hour min sec",
 	"make_timestamptz":       "year month mday hour min sec timezone",
 	"parse_ident":            "str strict",
+
+	"pg_stat_statements_reset": "userid dbid queryid",
 }
 
 // byPosition returns a call whose arguments stand in the order of the parameters. What is
-// left out before the last one can only be numbers of make_interval, and variables of a jsonpath.
+// left out before the last one can only be numbers of make_interval and pg_stat_statements_reset, and
+// variables of a jsonpath.
 func byPosition(e *ast.Call) (*ast.Call, error) {
 	if e.ArgNames == nil {
 		return e, nil
@@ -60,7 +63,7 @@ func byPosition(e *ast.Call) (*ast.Call, error) {
 			continue
 		}
 		switch {
-		case e.Name == "make_interval":
+		case e.Name == "make_interval", e.Name == "pg_stat_statements_reset":
 			out.Args[i] = &ast.Literal{Pos: e.Pos, Kind: ast.Integer, Text: "0"}
 		case names[i] == "vars":
 			out.Args[i] = &ast.Literal{Pos: e.Pos, Kind: ast.String, Text: "{}"}

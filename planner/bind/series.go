@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -87,10 +88,15 @@ func (b *Binder) lists(call *ast.Call, args []expr.Expr) ([]*plan.Series, error)
 	return list, nil
 }
 
-// catalogFunction is a function without arguments whose rows are a relation of the system; nil: e is none.
-func catalogFunction(e ast.Expr) *plan.VirtualTable {
+// catalogFunction is a function whose rows are a relation of the system; nil: e is none.
+func (b *Binder) catalogFunction(e ast.Expr) *plan.VirtualTable {
 	call, ok := e.(*ast.Call)
-	if !ok || len(call.Args) > 0 || call.Schema != "" && call.Schema != "pg_catalog" {
+	switch {
+	case !ok || !b.hasFunction(call):
+		return nil
+	case call.Name == catalog.StatementsExtension:
+		return statementsFunction(call)
+	case len(call.Args) > 0:
 		return nil
 	}
 	return pgcatalog.Lookup("pg_catalog", call.Name+"()")

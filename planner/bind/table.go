@@ -78,7 +78,10 @@ func (b *Binder) Find(n catalog.Name) Target {
 	if seq := b.Config.Catalog.Definition(n); seq != nil && seq.Sequence != nil {
 		return Target{Virtual: plan.SequenceTable(seq), Sequence: seq}
 	}
-	return Target{Table: b.Config.Catalog.Names[n]}
+	if t := b.Config.Catalog.Names[n]; t != nil {
+		return Target{Table: t}
+	}
+	return Target{Virtual: b.extensionView(n)}
 }
 
 func noRelation(n ast.TableName) *pgerror.Error {

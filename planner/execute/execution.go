@@ -34,7 +34,8 @@ type Execution struct {
 	affected int64
 	given    int64 // rows given out in all
 	ended    bool
-	facts    *facts // nil unless they are wanted
+	facts    *facts // own, or those of the execution that it is a step of
+	own      facts
 	point    keyRows
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
@@ -65,6 +66,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 
 func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
 	e := &Execution{x: x, plan: p, settings: settings, tx: tx, held: memory.Hold{Account: settings.Memory}}
+	e.facts = &e.own
 	e.env.Interrupt, e.env.Reserve, e.env.Turns = ctx, settings.Reserve, settings.Turns
 	return e
 }

@@ -17,7 +17,7 @@ import (
 // explain executes EXPLAIN: with ANALYZE the statement is executed, and its rows
 // are dropped; without, its keys are resolved and it is found out where they live.
 func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
-	e.facts = newFacts(e.x.deps.Clock, x.Analyze)
+	e.facts.details = newDetails(e.x.deps.Clock, x.Analyze)
 	e.facts.f.Planning = e.settings.Planning
 	if x.Analyze {
 		facts := e.facts
@@ -40,7 +40,7 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		}
 	}
 	lines := x.Text(facts)
-	e.facts = nil
+	e.facts.details = nil
 	out := make([][]datum.Datum, len(lines))
 	for i, line := range lines {
 		out[i] = []datum.Datum{datum.NewText(line)}

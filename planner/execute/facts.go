@@ -15,8 +15,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// facts gathers what EXPLAIN tells. All methods do nothing on nil.
+// facts gathers what is told of an execution. All methods do nothing on nil.
 type facts struct {
+	tally    tally
+	*details // nil but for EXPLAIN
+}
+
+// details are what only EXPLAIN tells.
+type details struct {
 	clock Clock
 
 	mu    sync.Mutex // guards what follows
@@ -25,16 +31,18 @@ type facts struct {
 	found int // rounds that entries of an index have taken
 }
 
-func newFacts(clock Clock, analyze bool) *facts {
-	return &facts{clock: clock, parts: make(map[object.PartitionID]struct{}),
+func newDetails(clock Clock, analyze bool) *details {
+	return &details{clock: clock, parts: make(map[object.PartitionID]struct{}),
 		f: plan.Facts{Analyzed: analyze, Stages: make(map[plan.Stage]plan.StageFacts)}}
 }
+
+func (f *facts) explains() bool { return f != nil && f.details != nil }
 
 func (f *facts) now() time.Time { return f.clock.Now() }
 
 // resolved notes how many keys and ranges the statement names.
 func (f *facts) resolved(keys, ranges int) {
-	if f == nil {
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -45,7 +53,7 @@ func (f *facts) resolved(keys, ranges int) {
 
 // locating notes the time until the function that it returns is called.
 func (f *facts) locating() func() {
-	if f == nil {
+	if !f.explains() {
 		return func() {}
 	}
 	start := f.now()
@@ -58,7 +66,13 @@ func (f *facts) locating() func() {
 
 // asked notes a round: which items are sent where.
 func (f *facts) asked(t *catalog.Table, items []item, groups []group) {
-	if f == nil {
+	if f != nil && len(groups) > 0 {
+		f.tally.round(1)
+		for i := range groups {
+			f.tally.partition(groups[i].part)
+		}
+	}
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -102,7 +116,7 @@ func (f *facts) places(t *catalog.Table, items []item) {
 
 // byEntries notes that what was asked so far had the entries of an index, and that the objects come next.
 func (f *facts) byEntries() {
-	if f == nil {
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -113,7 +127,13 @@ func (f *facts) byEntries() {
 
 // takesPart notes that all of these partitions are asked, in one round.
 func (f *facts) takesPart(parts []object.PartitionID) {
-	if f == nil {
+	if f != nil {
+		f.tally.round(len(parts))
+		for _, p := range parts {
+			f.tally.partition(p)
+		}
+	}
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -126,7 +146,7 @@ func (f *facts) takesPart(parts []object.PartitionID) {
 }
 
 func (f *facts) redirected(n int) {
-	if f == nil {
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -135,7 +155,7 @@ func (f *facts) redirected(n int) {
 }
 
 func (f *facts) retried() {
-	if f == nil {
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()
@@ -145,7 +165,7 @@ func (f *facts) retried() {
 
 // chunk notes what came from a partition.
 func (f *facts) chunk(c *command.Chunk) {
-	if f == nil || c == nil {
+	if !f.explains() || c == nil {
 		return
 	}
 	f.mu.Lock()
@@ -157,7 +177,7 @@ func (f *facts) chunk(c *command.Chunk) {
 // wrote notes what a partition has done: it has looked at the objects that the statement
 // names and that exist; of key ranges only what was changed is told.
 func (f *facts) wrote(g group, r *command.Result) {
-	if f == nil {
+	if !f.explains() {
 		return
 	}
 	f.mu.Lock()

@@ -145,10 +145,10 @@ func (w *writing) overSpans(ctx context.Context) error {
 
 // prefix notes that one partition is asked, as the home of all objects.
 func (f *facts) prefix(home object.PartitionID) {
-	if f == nil {
+	f.takesPart([]object.PartitionID{home})
+	if !f.explains() {
 		return
 	}
-	f.takesPart([]object.PartitionID{home})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.f.Prefix = true

@@ -52,6 +52,9 @@ func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Si
 
 // virtual makes the rows of a table in schema ssmr.
 func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum.Datum, error) {
+	if t.Kind == plan.StatementsTable && e.settings.Catalog != nil {
+		return status.StatementRows(e.settings.Catalog()), nil
+	}
 	if e.x.deps.Status == nil {
 		return nil, nil
 	}

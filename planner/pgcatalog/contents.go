@@ -42,6 +42,8 @@ func contents() map[string]func(*rows) {
 		"pg_catalog.pg_stat_user_tables":           statTables,
 		"pg_catalog.pg_stat_all_indexes":           statIndexes,
 		"pg_catalog.pg_stat_database":              statDatabases,
+		"pg_catalog.pg_stat_statements":            pgStatStatements(true),
+		"pg_catalog.pg_stat_statements_info":       pgStatStatementsInfo,
 		"pg_catalog.pg_stat_sys_tables":            statTables,
 		"pg_catalog.pg_stat_user_indexes":          statIndexes,
 		"pg_catalog.pg_stat_progress_create_index": pgStatProgressCreateIndex,
@@ -75,6 +77,7 @@ func contents() map[string]func(*rows) {
 		// Functions without arguments that return rows.
 		"pg_catalog.pg_get_keywords()":         onlyBuiltin,
 		"pg_catalog.pg_available_extensions()": pgAvailableExtensions,
+		"pg_catalog.pg_stat_statements()":      pgStatStatements(false),
 
 		// ssmr has nothing that these would tell of.
 		"pg_catalog.pg_available_extension_versions": nil,

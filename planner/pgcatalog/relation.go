@@ -127,6 +127,9 @@ func zeroOf(t datum.Type, notNull bool) datum.Datum {
 		return datum.NewInt(0)
 	case datum.KindFloat:
 		return datum.NewFloat(0)
+	case datum.KindNumeric:
+		zero, _ := datum.ParseText("0", t, nil)
+		return zero
 	case datum.KindArray:
 		elem, _ := t.Elem()
 		return datum.NewArray(elem, nil)

@@ -214,7 +214,7 @@ func pgStatProgressCreateIndex(r *rows) {
 			r.set("datid", integer(catalog.Database))
 		}
 		r.set("datname", text(s.Database))
-		if role := r.Role(s.User); r.Actor == nil || r.Actor.Superuser || r.Actor.Has(catalog.Monitor) || role != nil && r.Actor.Has(role.ID) {
+		if r.mayWatch(r.Role(s.User)) {
 			r.set("relid", integer(b.Table))
 			r.set("index_relid", integer(b.Index))
 			r.set("command", text(b.Command))
@@ -256,7 +256,7 @@ func pgStatActivity(r *rows) {
 			r.set("usesysid", integer(role.ID))
 		}
 		r.set("application_name", text(s.Application))
-		if r.Actor == nil || r.Actor.Superuser || r.Actor.Has(catalog.Monitor) || role != nil && r.Actor.Has(role.ID) {
+		if r.mayWatch(role) {
 			r.set("backend_start", micros(s.Began))
 			r.set("xact_start", micros(s.InTransaction))
 			r.set("query_start", micros(s.QueryBegan))
@@ -265,7 +265,7 @@ func pgStatActivity(r *rows) {
 			r.set("query", text(s.Query))
 			r.set("backend_type", text("client backend"))
 		} else {
-			r.set("query", text("<insufficient privilege>"))
+			r.set("query", text(hiddenQuery))
 		}
 		if !r.pass() {
 			return

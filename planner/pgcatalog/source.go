@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/usage"
 )
 
 // Source is what the relations are computed from: one snapshot of the catalog, as one session sees it.
@@ -41,6 +42,8 @@ type Session struct {
 	// Sessions are those of all nodes, for pg_stat_activity, and Locks the advisory ones, for pg_locks.
 	Sessions func() ([]Activity, error)
 	Locks    func() ([]advisory.Entry, error)
+	// Usage is what the statements of this node have cost, for pg_stat_statements; nil: nobody counts.
+	Usage *usage.Table
 }
 
 // Index finds what a snapshot of the catalog has by its numbers and names.

@@ -61,7 +61,15 @@ type Plan struct {
 	Sampled uint64
 	// Estimates is, for EXPLAIN, about how many rows come out of stages, as far as that was asked for.
 	Estimates map[Stage]float64
-	Root      Root
+	// Normal is what the statements that share the plan are counted as; zero where it is not kept.
+	Normal Normal
+	Root   Root
+}
+
+// Normal is a statement without its constants (dialect.Normalize).
+type Normal struct {
+	Text string
+	ID   int64
 }
 
 // Hidden is a parameter that the coordinator computes before all else: now(), current_user and

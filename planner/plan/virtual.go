@@ -25,6 +25,7 @@ const (
 	CountersTable
 	GroupsTable
 	JobsTable
+	StatementsTable
 	// CatalogRelation is any of pg_catalog or information_schema (see package pgcatalog).
 	CatalogRelation
 	// SequenceRelation is a sequence (see SequenceTable).
@@ -172,6 +173,19 @@ var virtualTables = map[string]*VirtualTable{
 		{Name: "pinned", Type: datum.Bool},
 		{Name: "reason", Type: datum.Text}, // why it is there, as its policy says
 		{Name: "schema", Type: datum.Text},
+	}},
+	"statements": {Kind: StatementsTable, Schema: VirtualSchema, Name: "statements", Columns: []VirtualColumn{
+		{Name: "query", Type: datum.Text},             // with $n for constants
+		{Name: "calls", Type: datum.Int8},             // that have succeeded, on the node that answers
+		{Name: "total_exec_time", Type: datum.Float8}, // in milliseconds
+		{Name: "mean_exec_time", Type: datum.Float8},
+		{Name: "max_exec_time", Type: datum.Float8},
+		{Name: "rows", Type: datum.Int8},       // returned or changed, by all calls
+		{Name: "partitions", Type: datum.Int8}, // that each call has asked, added up
+		{Name: "rounds", Type: datum.Int8},     // added up, too
+		{Name: "role", Type: datum.Text},       // NULL where it has been dropped
+		{Name: "database", Type: datum.Text},
+		{Name: "queryid", Type: datum.Int8}, // the same on all nodes
 	}},
 	"counters": {Kind: CountersTable, Schema: VirtualSchema, Name: "counters", Columns: []VirtualColumn{
 		{Name: "node", Type: datum.Text},

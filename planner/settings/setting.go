@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/quantity"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/usage"
 )
 
 // NoRole is the value of the parameter role where nothing was set.
@@ -100,6 +101,7 @@ var byKey = index([]Setting{
 	{Name: "maintenance_work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 1024, max: maxInt, About: "Sets the maximum memory to be used for maintenance operations."},
 	{Name: "max_identifier_length", kind: intSetting, context: internalContext, Boot: "63", About: "Shows the maximum identifier length."},
 	{Name: "max_index_keys", kind: intSetting, context: internalContext, Boot: "32", About: "Shows the maximum number of index keys."},
+	{Name: "pg_stat_statements.max", kind: intSetting, context: internalContext, Boot: strconv.Itoa(usage.MaxStatements), About: "Shows how many statements a node counts."},
 	{Name: "plan_cache_mode", kind: enumSetting, Boot: "auto", options: []string{"auto", "force_generic_plan", "force_custom_plan"}, About: "Controls the planner's selection of custom or generic plan."},
 	{Name: "role", Identity: true, Boot: NoRole, About: "Sets the current role."},
 	{Name: "row_security", kind: boolSetting, Boot: "on", About: "Enable row security."},
@@ -108,6 +110,7 @@ var byKey = index([]Setting{
 	{Name: "server_version", context: internalContext, Report: true, Boot: ServerVersion, About: "Shows the server version."},
 	{Name: "server_version_num", kind: intSetting, context: internalContext, Boot: serverVersionNum, About: "Shows the server version as an integer."},
 	{Name: "session_authorization", Identity: true, Report: true, About: "Sets the session user name."},
+	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, About: "Shows the extensions that are at work from the start."},
 	{Name: "ssl", kind: boolSetting, context: serverContext, Boot: "off", About: "Enables SSL connections."},
 	{Name: catalog.ShareSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, About: "Share of the catalog's room that the role can have, in percent."},
 	{Name: "ssmr.hint", About: "Text that placement policies are told."},

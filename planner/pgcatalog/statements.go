@@ -1,0 +1,84 @@
+package pgcatalog
+
+import (
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/usage"
+)
+
+// hiddenQuery stands for the text of a statement that the session may not see.
+const hiddenQuery = "<insufficient privilege>"
+
+// mayWatch reports whether the session may know what a role executes.
+func (s *Source) mayWatch(role *catalog.Role) bool {
+	return s.Actor == nil || s.Actor.Superuser || s.Actor.Has(catalog.Monitor) || role != nil && s.Actor.Has(role.ID)
+}
+
+// Statements are those that the node has counted.
+func (s *Source) Statements() []usage.Statement {
+	if s.Usage == nil {
+		return nil
+	}
+	return s.Usage.Statements()
+}
+
+// ShownQuery is the number and the text of a statement, as far as the session may know them.
+func (s *Source) ShownQuery(st *usage.Statement) (id, query datum.Datum) {
+	if !s.mayWatch(s.RoleByID(st.Role)) {
+		return datum.Null, text(hiddenQuery)
+	}
+	return integer(st.Query), text(st.Text)
+}
+
+// DatabaseNames are the names of all databases, by their numbers.
+func (s *Source) DatabaseNames() map[object.OID]string {
+	names := map[object.OID]string{s.DatabaseOID(): s.Session.Database}
+	for _, d := range s.Databases() {
+		if d.OID != s.DatabaseOID() {
+			names[d.OID] = d.Name
+		}
+	}
+	return names
+}
+
+// pgStatStatements computes pg_stat_statements, with the texts or without. What PostgreSQL counts of blocks,
+// of its log and of compiling is 0.
+func pgStatStatements(texts bool) func(*rows) {
+	milliseconds := func(d time.Duration) datum.Datum { return datum.NewFloat(float64(d) / float64(time.Millisecond)) }
+	return func(r *rows) {
+		for _, st := range r.Statements() {
+			id, query := r.ShownQuery(&st)
+			r.set("userid", integer(st.Role))
+			r.set("dbid", integer(st.Database))
+			r.set("toplevel", yes)
+			r.set("queryid", id)
+			if texts {
+				r.set("query", query)
+			}
+			r.set("calls", integer(st.Calls))
+			r.set("total_exec_time", milliseconds(st.Time))
+			r.set("min_exec_time", milliseconds(st.Fastest))
+			r.set("max_exec_time", milliseconds(st.Slowest))
+			r.set("mean_exec_time", milliseconds(st.Mean()))
+			r.set("stddev_exec_time", milliseconds(st.Deviation()))
+			r.set("rows", integer(st.Rows))
+			if !r.pass() {
+				return
+			}
+		}
+	}
+}
+
+// pgStatStatementsInfo is pg_stat_statements_info.
+func pgStatStatementsInfo(r *rows) {
+	if r.Usage == nil {
+		return
+	}
+	evictions, reset := r.Usage.History()
+	r.set("dealloc", integer(evictions))
+	r.set("stats_reset", datum.TimestampTZOf(reset))
+	r.pass()
+}

@@ -1,0 +1,73 @@
+package planner
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/usage"
+)
+
+// normalized is what a statement is counted as. Its text is read for that once, or not at all where its plan was kept.
+func (st *statement) normalized() plan.Normal {
+	if st.normal.ID == 0 && st.plan != nil {
+		st.normal = st.plan.Normal
+	}
+	if st.normal.ID == 0 {
+		st.normal.Text, st.normal.ID = dialect.Normalize(st.text, usage.MaxText)
+	}
+	return st.normal
+}
+
+// count adds a statement that has succeeded to what ssmr.statements tells. EXECUTE counts as the statement that
+// it names.
+func (s *Session) count(r *running, tag string, took time.Duration) {
+	switch r.st.tree.(type) {
+	case *ast.Prepare, *ast.Deallocate: // programs make up ever new names for them
+		return
+	}
+	call := usage.Call{Time: took, Rows: r.count}
+	if r.columns == nil {
+		call.Rows = rowsOf(tag)
+	}
+	if inner, ok := r.result.(*nested); ok {
+		r = &inner.running
+	}
+	if r.execution != nil {
+		call.Partitions, call.Rounds = r.execution.Asked()
+	}
+	normal := r.st.normalized()
+	key := usage.Key{Role: s.role(), Database: cmp.Or(s.database, catalog.Database), Query: normal.ID}
+	s.backend.usage.Count(key, normal.Text, s.start.PID, call)
+}
+
+// rowsOf is the number that a command tag ends with; 0 if there is none.
+func rowsOf(tag string) int64 {
+	last := tag[strings.LastIndexByte(tag, ' ')+1:]
+	if last == "" || last[0] > '9' {
+		return 0
+	}
+	rows, _ := strconv.ParseInt(last, 10, 64)
+	return rows
+}
+
+// resetUsage is pg_stat_statements_reset, of a role, a database and a query, as far as they are given and not 0.
+func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
+	if !s.actor().Superuser {
+		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
+	}
+	var only [3]int64
+	for i := range args {
+		only[i] = args[i].Int()
+	}
+	s.backend.usage.Reset(usage.Key{Role: object.RoleID(only[0]), Database: object.OID(only[1]), Query: only[2]}, s.backend.deps.Clock.Now())
+	return datum.NewText(""), nil
+}
