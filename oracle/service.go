@@ -296,17 +296,17 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 	deadline := time.NewTimer(holdFor)
 	defer deadline.Stop()
 	for {
-		changed, settled := s.machine.changed.wait(), doubtful
+		changed, decided := s.machine.changed.wait(), doubtful
 		var snap *catalog.Snapshot
 		err := s.group.Read(ctx, func() error {
-			settled = settled || !s.machine.inDoubt.Load()
+			decided = decided || !s.machine.inDoubt.Load()
 			snap = s.machine.Snapshot()
 			return nil
 		})
 		switch {
-		case err != nil || settled && snap.Version == has:
+		case err != nil || decided && snap.Version == has:
 			return nil, err
-		case settled:
+		case decided:
 			return json.Marshal(difference(nil, snap))
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {

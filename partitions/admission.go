@@ -70,7 +70,7 @@ func (a *admission) enterJointly(ctx context.Context, g group, commands []jointC
 }
 
 // enterEvaluated is enterJointly of commands, or of one, that rest on read sets. Where something of
-// these has changed since they were settled it reports false, and nothing is let in.
+// these has changed since they were evaluated it reports false, and nothing is let in.
 func (a *admission) enterEvaluated(ctx context.Context, g group, commands []jointCommand, cost time.Duration, reads []*readSet) (e entry, ok bool, err error) {
 	addressed := make([]replication.Addressed, len(commands))
 	for i, c := range commands {

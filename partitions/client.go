@@ -156,7 +156,7 @@ func (c *Client) send(ctx context.Context, p object.PartitionID, body command.Bo
 // the end of ctx.
 func (c *Client) sendWaiting(ctx context.Context, p object.PartitionID, patience time.Duration, body command.Body) (any, error) {
 	l := c.lane(p)
-	sequence, settled, err := l.begin(ctx)
+	sequence, acknowledged, err := l.begin(ctx)
 	if err != nil {
 		return nil, &Unanswered{Partition: p, Cause: err}
 	}
@@ -165,7 +165,7 @@ func (c *Client) sendWaiting(ctx context.Context, p object.PartitionID, patience
 	k := call{p: p, body: body, id: object.CommandID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: sequence}}
 	k.request = binary.AppendUvarint(append(make([]byte, 0, 256), 0), uint64(p))
 	k.head = len(k.request)
-	k.request = command.AppendBody(command.AppendHeader(k.request, k.id, settled), body)
+	k.request = command.AppendBody(command.AppendHeader(k.request, k.id, acknowledged), body)
 	if err := checkBody(body, k.request[k.head:]); err != nil {
 		return nil, err
 	}

@@ -123,12 +123,12 @@ func (x *transaction) jointly(ctx context.Context, assign []byte) (*command.Assi
 
 // add takes a participant's command in.
 func (j *joint) add(ctx context.Context, p object.PartitionID, body command.Body) error {
-	sequence, settled, err := j.c.lane(p).begin(ctx)
+	sequence, acknowledged, err := j.c.lane(p).begin(ctx)
 	if err != nil {
 		return &Unanswered{Partition: p, Cause: err}
 	}
 	k := call{p: p, body: body, id: object.CommandID{Node: j.c.node, Incarnation: j.c.cfg.Incarnation, Sequence: sequence}}
-	k.request = command.AppendBody(command.AppendHeader(make([]byte, 0, 256), k.id, settled), body)
+	k.request = command.AppendBody(command.AppendHeader(make([]byte, 0, 256), k.id, acknowledged), body)
 	j.calls = append(j.calls, k)
 	return nil
 }

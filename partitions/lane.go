@@ -21,18 +21,18 @@ type lane struct {
 
 func newLane(limit int) *lane { return &lane{base: 1, limit: limit} }
 
-// begin gives a command its sequence. settled is what the sender may say with it.
+// begin gives a command its sequence. acknowledged is what the sender may say with it.
 // It waits while too many are outstanding. A few that have been so for very long, because
 // they wait for a lock, are left behind: what they are told if they have to be sent
 // again is that their outcome is forgotten.
-func (l *lane) begin(ctx context.Context) (sequence, settled uint64, err error) {
+func (l *lane) begin(ctx context.Context) (sequence, acknowledged uint64, err error) {
 	for {
 		l.mu.Lock()
 		if len(l.answered) < l.limit {
-			sequence, settled = l.base+uint64(len(l.answered)), l.base
+			sequence, acknowledged = l.base+uint64(len(l.answered)), l.base
 			l.answered = append(l.answered, false)
 			l.mu.Unlock()
-			return sequence, settled, nil
+			return sequence, acknowledged, nil
 		}
 		if l.leaveBehind() {
 			l.mu.Unlock()

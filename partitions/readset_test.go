@@ -61,7 +61,7 @@ func TestReadSetIsToldWhatChanges(t *testing.T) {
 	ctx, cancel := context.WithCancel(testContext(t))
 	cancel()
 	if _, _, err := s.takeChanges(ctx); !errors.Is(err, context.Canceled) {
-		t.Fatalf("settled before the outcome of what changes it: %v", err)
+		t.Fatalf("changes were taken before the outcome of what changes it: %v", err)
 	}
 	early.end()
 	later.end()

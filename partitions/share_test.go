@@ -105,20 +105,20 @@ func TestLanesLeaveBehind(t *testing.T) {
 	for i := range stuck {
 		stuck[i], _, _ = l.begin(ctx)
 	}
-	last, lastSettled := uint64(0), uint64(0)
+	last, lastAcknowledged := uint64(0), uint64(0)
 	for range 100 {
-		sequence, settled, err := l.begin(ctx)
-		if err != nil || sequence <= last || settled < lastSettled || settled > sequence {
-			t.Fatalf("%v: %d after %d, settled %d after %d", err, sequence, last, settled, lastSettled)
+		sequence, acknowledged, err := l.begin(ctx)
+		if err != nil || sequence <= last || acknowledged < lastAcknowledged || acknowledged > sequence {
+			t.Fatalf("%v: %d after %d, acknowledged %d after %d", err, sequence, last, acknowledged, lastAcknowledged)
 		}
-		last, lastSettled = sequence, settled
+		last, lastAcknowledged = sequence, acknowledged
 		l.end(sequence)
 	}
 	for _, sequence := range stuck {
 		l.end(sequence)
 	}
-	if _, settled, _ := l.begin(ctx); settled != last+1 {
-		t.Errorf("settled is %d after %d", settled, last)
+	if _, acknowledged, _ := l.begin(ctx); acknowledged != last+1 {
+		t.Errorf("acknowledged is %d after %d", acknowledged, last)
 	}
 	// Where many are without an answer, they are waited for.
 	l = newLane(16)

@@ -41,9 +41,9 @@ func (t *Transport) accept() {
 // serve greets an accepted connection and hands it to whom it is for.
 func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	defer raw.Close()
-	t.meet(raw)
-	conn, h, stream := t.welcome(raw)
-	t.met(raw)
+	t.addStranger(raw)
+	conn, h, stream := t.acceptHandshake(raw)
+	t.removeStranger(raw)
 	if conn == nil {
 		return
 	}
@@ -68,8 +68,8 @@ func (t *Transport) serve(raw net.Conn, slots chan struct{}) {
 	stream(t.ctx, h.from, conn)
 }
 
-// meet notes a stranger. Close ends its handshake.
-func (t *Transport) meet(conn net.Conn) {
+// addStranger notes a stranger. Close ends its handshake.
+func (t *Transport) addStranger(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.strangers = append(t.strangers, conn); len(t.strangers) > maxStrangers {
@@ -81,8 +81,8 @@ func (t *Transport) meet(conn net.Conn) {
 	}
 }
 
-// met says that a connection is no stranger's any more.
-func (t *Transport) met(conn net.Conn) {
+// removeStranger says that a connection is no stranger's any more.
+func (t *Transport) removeStranger(conn net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if i := slices.Index(t.strangers, conn); i >= 0 {
@@ -90,9 +90,9 @@ func (t *Transport) met(conn net.Conn) {
 	}
 }
 
-// welcome does the called side's part of the handshake. The connection is nil where the
+// acceptHandshake does the called side's part of the handshake. The connection is nil where the
 // caller was turned away.
-func (t *Transport) welcome(raw net.Conn) (net.Conn, hello, StreamHandler) {
+func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandler) {
 	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
 	conn, err := t.secure(raw, "")
 	if err != nil {

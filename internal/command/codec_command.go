@@ -33,14 +33,14 @@ const (
 
 // AppendCommand encodes a command.
 func AppendCommand(dst []byte, c *Command) []byte {
-	dst = AppendHeader(dst, c.ID, c.Settled)
+	dst = AppendHeader(dst, c.ID, c.Acknowledged)
 	return AppendBody(dst, c.Body)
 }
 
 // AppendHeader encodes the part of a command that precedes its body: what is
 // different when the same body is sent as another command.
-func AppendHeader(dst []byte, id object.CommandID, settled uint64) []byte {
-	return appendUint(appendCommandID(dst, id), settled)
+func AppendHeader(dst []byte, id object.CommandID, acknowledged uint64) []byte {
+	return appendUint(appendCommandID(dst, id), acknowledged)
 }
 
 // WithBody is an encoded command with another body: the same one to who remembers outcomes.
@@ -62,7 +62,7 @@ func appendCommandID(dst []byte, id object.CommandID) []byte {
 func DecodeCommand(b []byte) (*Command, error) { return decodeCommand(reader{b: b}, new(Command)) }
 
 func decodeCommand(r reader, c *Command) (*Command, error) {
-	c.ID, c.Settled = r.header()
+	c.ID, c.Acknowledged = r.header()
 	c.Body = r.body()
 	if err := r.done(); err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func decodeCommand(r reader, c *Command) (*Command, error) {
 	return c, nil
 }
 
-func (r *reader) header() (id object.CommandID, settled uint64) {
+func (r *reader) header() (id object.CommandID, acknowledged uint64) {
 	return r.commandID(), r.uint()
 }
 

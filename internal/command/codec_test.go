@@ -91,7 +91,7 @@ func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
 func TestCommandsComeBack(t *testing.T) {
 	var d Decoder // has decoded others
 	for _, body := range append(exampleBodies(), exampleBodies()...) {
-		c := &Command{ID: object.CommandID{Node: "n1", Incarnation: 3, Sequence: 1 << 50}, Settled: 17, Body: body}
+		c := &Command{ID: object.CommandID{Node: "n1", Incarnation: 3, Sequence: 1 << 50}, Acknowledged: 17, Body: body}
 		b := AppendCommand([]byte("head"), c)[4:]
 		got, err := DecodeCommand(b)
 		if err != nil {
@@ -126,7 +126,7 @@ func withoutRevisions(c *Command) int {
 	for _, o := range a.Objects {
 		old.Objects = append(old.Objects, Arrival{ID: o.ID, Row: o.Row})
 	}
-	return len(AppendCommand(nil, &Command{ID: c.ID, Settled: c.Settled, Body: old}))
+	return len(AppendCommand(nil, &Command{ID: c.ID, Acknowledged: c.Acknowledged, Body: old}))
 }
 
 func TestAnswersComeBack(t *testing.T) {
@@ -173,7 +173,7 @@ func TestProgramsComeBack(t *testing.T) {
 
 // What is in logs must be read by later versions: these bytes never change.
 func TestEncodingsStay(t *testing.T) {
-	c := &Command{ID: object.CommandID{Node: "n", Incarnation: 2, Sequence: 3}, Settled: 1, Body: &Write{
+	c := &Command{ID: object.CommandID{Node: "n", Incarnation: 2, Sequence: 3}, Acknowledged: 1, Body: &Write{
 		Kind: Update, Table: 1, Schema: 2, Targets: []Target{{ID: "ab", Version: 5}}, Program: []byte{7},
 	}}
 	want := []byte{1, 'n', 2, 3, 1, 1, 2, 0, 1, 2, 1, 2, 'a', 'b', 5, 0, 0, 0, 1, 7, 0, 0, 0}

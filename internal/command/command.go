@@ -12,10 +12,10 @@ type Command struct {
 	// ID makes a retry harmless: a partition that has executed it gives the
 	// result that it gave.
 	ID object.CommandID
-	// Settled says that the sender has had the answers to all its commands to
+	// Acknowledged says that the sender has had the answers to all its commands to
 	// this group whose sequence is below it, and will not send them again.
-	Settled uint64
-	Body    Body
+	Acknowledged uint64
+	Body         Body
 }
 
 // Body is what a command does: *Write, *Depart, *Arrive, *Settle, *InstallTable,

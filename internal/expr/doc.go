@@ -10,7 +10,7 @@
 // (pgerror.Error.At). Quoted literals and NULL begin as datum.Unknown
 // (NewString, NewNull), parameters without a declared type too (ParamTypes):
 // where they stand decides what they are. What is still unknown in the end, in a
-// select list for example, goes through Settle.
+// select list for example, goes through ResolveUnknown.
 //
 //	e, err := expr.NewOperator("+", expr.NewColumn(2, datum.Int4, "n"), expr.NewConst(datum.NewInt(1), datum.Int4))
 //	e, err = expr.Coerce(e, column.Type, expr.Assignment)

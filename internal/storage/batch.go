@@ -160,7 +160,7 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 	defer store.leave()
 	b.buf = b.content.key(b.buf[:0], kindUser, b.part, key)
 	if b.b != nil {
-		if err := b.content.settle(store); err != nil {
+		if err := b.content.writeThrough(store); err != nil {
 			return dst, false, err
 		}
 		return getFrom(b.b, dst, b.buf)
@@ -238,7 +238,7 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	r := keyRange{}
 	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
 	if !b.touches(r) { // what is written later is not seen, and need not have an order
-		if err := b.content.settle(store); err != nil {
+		if err := b.content.writeThrough(store); err != nil {
 			return nil, err
 		}
 		return newIterator(store, store.db, b.content.prefix, b.part, lower, upper)
@@ -372,7 +372,7 @@ func (b *Batch) direct(toRead bool) error {
 	if err := b.order(toRead); err != nil {
 		return err
 	}
-	return b.content.settle(b.space.store)
+	return b.content.writeThrough(b.space.store)
 }
 
 // Begin is a Commit with Sync that returns as soon as the writes are visible. They

@@ -65,7 +65,7 @@ func (c *content) commit(s *Store, writes *changes) error {
 	enough := s.opts.recentBytes()
 	for c.recent.size() >= 2*enough || !c.recent.hasRoom(writes.size()) {
 		c.mu.Unlock()
-		if err := c.settle(s); err != nil {
+		if err := c.writeThrough(s); err != nil {
 			return err
 		}
 		c.mu.Lock()
@@ -86,12 +86,12 @@ func (c *content) send(s *Store) {
 		return
 	}
 	defer s.leave()
-	_ = c.settle(s)
+	_ = c.writeThrough(s)
 }
 
-// settle returns when Pebble has all that was committed before the call. The caller has
+// writeThrough returns when Pebble has all that was committed before the call. The caller has
 // entered the store.
-func (c *content) settle(s *Store) error {
+func (c *content) writeThrough(s *Store) error {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	c.mu.Lock()

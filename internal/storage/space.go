@@ -155,7 +155,7 @@ func (sp *Space) NewIterator(lower, upper []byte) (*Iterator, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.settle(sp.store); err != nil {
+		if err := c.writeThrough(sp.store); err != nil {
 			return nil, err
 		}
 		it, err := newIterator(sp.store, sp.store.db, c.prefix, sp.part, lower, upper)
@@ -187,7 +187,7 @@ func (sp *Space) Snapshot() (*Snapshot, error) {
 	defer sp.store.leave()
 	for {
 		c := sp.current.Load()
-		if err := c.settle(sp.store); err != nil {
+		if err := c.writeThrough(sp.store); err != nil {
 			return nil, err
 		}
 		snap := sp.store.db.NewSnapshot()

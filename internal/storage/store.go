@@ -297,7 +297,7 @@ func (s *Store) finish() error {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	if err := s.settle(); err != nil {
+	if err := s.writeThrough(); err != nil {
 		return err
 	}
 	err := s.db.Close()
@@ -328,7 +328,7 @@ func (s *Store) flushNow() error {
 		return err
 	}
 	defer s.leave()
-	if err := s.settle(); err != nil {
+	if err := s.writeThrough(); err != nil {
 		return err
 	}
 	done, err := s.db.AsyncFlush()
@@ -343,14 +343,14 @@ func (s *Store) flushNow() error {
 	}
 }
 
-// settle has Pebble have all that was committed before the call. The caller has entered the
+// writeThrough has Pebble have all that was committed before the call. The caller has entered the
 // store, or has shut it.
-func (s *Store) settle() error {
+func (s *Store) writeThrough() error {
 	s.mu.Lock()
 	spaces := slices.Collect(maps.Values(s.spaces))
 	s.mu.Unlock()
 	for _, sp := range spaces {
-		if err := sp.current.Load().settle(s); err != nil {
+		if err := sp.current.Load().writeThrough(s); err != nil {
 			return err
 		}
 	}

@@ -65,11 +65,11 @@ func (a *applyBench) run(b *testing.B, make func(add func(command.Body))) {
 		for range 200 {
 			f.index++
 			e := replication.Entry{Index: f.index}
-			settled := f.next - min(f.next, 2*benchPerEntry)
+			acknowledged := f.next - min(f.next, 2*benchPerEntry)
 			add := func(body command.Body) {
 				f.next++
 				e.Commands = append(e.Commands, command.AppendCommand(nil, &command.Command{
-					ID: object.CommandID{Node: "node-1", Incarnation: 1, Sequence: f.next}, Settled: settled, Body: body,
+					ID: object.CommandID{Node: "node-1", Incarnation: 1, Sequence: f.next}, Acknowledged: acknowledged, Body: body,
 				}))
 			}
 			make(add)

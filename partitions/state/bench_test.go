@@ -27,7 +27,7 @@ func BenchmarkApply(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			f := loaded(b, objects)
 			const perEntry = 128
-			settled := uint64(0)
+			acknowledged := uint64(0)
 			// n = (n + 1) % 500, so that the table's check holds.
 			plus := command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 1,
 				Value: must(expr.NewOperator("%", must(expr.NewOperator("+", columnN, expr.NewConst(datum.NewInt(1), datum.Int4))),
@@ -45,13 +45,13 @@ func BenchmarkApply(b *testing.B) {
 					f.next++
 					id := idOf(staticTable, c.pick())
 					e.Commands[i] = command.AppendCommand(make([]byte, 0, 128), &command.Command{
-						ID:      object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next},
-						Settled: settled,
+						ID:           object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next},
+						Acknowledged: acknowledged,
 						Body: &command.Write{Kind: command.Update, Table: staticTable, Schema: schemaVersion, Program: plus,
 							Targets: []command.Target{{ID: id}}},
 					})
 				}
-				settled = f.next - perEntry
+				acknowledged = f.next - perEntry
 				batch := f.space.NewBatch()
 				if _, err := f.m.Apply(e, batch); err != nil {
 					b.Fatal(err)
@@ -92,7 +92,7 @@ func BenchmarkTransactions(b *testing.B) {
 				add := func(body command.Body) {
 					f.next++
 					e.Commands = append(e.Commands, command.AppendCommand(nil, &command.Command{
-						ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next}, Settled: f.next, Body: body,
+						ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next}, Acknowledged: f.next, Body: body,
 					}))
 				}
 				if len(participants) > 1 {

@@ -55,8 +55,8 @@ type fixture struct {
 	term    uint64 // of the entries to come
 	keepLog bool
 	joint   map[uint64]decisions // of entries of the log
-	// unsettled has the sender say nothing of answers that it has had.
-	unsettled bool
+	// unacknowledged has the sender say nothing of answers that it has had.
+	unacknowledged bool
 }
 
 func openStore(t testing.TB) *storage.Store {
@@ -137,11 +137,11 @@ func (f *fixture) raw(encoded [][]byte) []any {
 
 func (f *fixture) command(body command.Body) *command.Command {
 	f.next++
-	settled := f.next
-	if f.unsettled {
-		settled = 0
+	acknowledged := f.next
+	if f.unacknowledged {
+		acknowledged = 0
 	}
-	return &command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next}, Settled: settled, Body: body}
+	return &command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: f.next}, Acknowledged: acknowledged, Body: body}
 }
 
 // do executes one command in an entry of its own.

@@ -37,7 +37,7 @@ func FuzzApply(f *testing.F) {
 	}
 	fx := newFixture(f, 1).allSlots(5)
 	fx.keepLog = false
-	f.Fuzz(func(t *testing.T, b []byte, sequence, settled uint64) {
+	f.Fuzz(func(t *testing.T, b []byte, sequence, acknowledged uint64) {
 		body, err := command.DecodeBody(b)
 		if err != nil {
 			return
@@ -47,7 +47,7 @@ func FuzzApply(f *testing.F) {
 			fx.reopen()
 		}
 		fx.do(body)
-		fx.entry(&command.Command{ID: object.CommandID{Node: "f", Incarnation: sequence % 4, Sequence: sequence}, Settled: settled, Body: body})
+		fx.entry(&command.Command{ID: object.CommandID{Node: "f", Incarnation: sequence % 4, Sequence: sequence}, Acknowledged: acknowledged, Body: body})
 	})
 }
 

@@ -182,7 +182,7 @@ type accounts struct {
 func newAccounts(t testing.TB) *accounts {
 	a := &accounts{t, newFixture(t, 1), newFixture(t, 2)}
 	for i, f := range a.both() {
-		f.unsettled = true
+		f.unacknowledged = true
 		for n := 1; n <= 3; n++ {
 			f.says("create", create(directoryTable, 10*(i+1)+n, 100, 10), "1")
 		}
@@ -607,11 +607,11 @@ func TestJointRepeated(t *testing.T) {
 	a.one.reopen()
 	a.repeats("restarted", q, "yes, yes, not done")
 	// The sender has said that it has one of the answers.
-	settles := a.one.command(increment(directoryTable, 13, 10))
-	settles.Body.(*command.Write).Schema = schemaVersion
-	settles.Settled = settles.ID.Sequence
-	a.one.entry(settles)
-	a.repeats("settled by one", q, "expired, yes, not done")
+	acknowledges := a.one.command(increment(directoryTable, 13, 10))
+	acknowledges.Body.(*command.Write).Schema = schemaVersion
+	acknowledges.Acknowledged = acknowledges.ID.Sequence
+	a.one.entry(acknowledges)
+	a.repeats("acknowledged by one", q, "expired, yes, not done")
 	a.one.holds(12, "102")
 	a.two.holds(21, "102")
 

@@ -207,7 +207,7 @@ func (x *entry) runUnnamed(c *command.Command) (any, error) {
 // admit looks whether a command is to be executed. One that is not has an
 // answer: it was before, or is too old to know, or there are too many senders.
 func (x *entry) admit(c *command.Command) (answer any, err error) {
-	switch verdict, outcome := x.m.outcomes.Admit(c.ID, c.Settled); {
+	switch verdict, outcome := x.m.outcomes.Admit(c.ID, c.Acknowledged); {
 	case verdict == outcomes.Full:
 		return refuse(c.Body, command.Busy), nil
 	case verdict == outcomes.Expired:

@@ -194,7 +194,7 @@ func (w *world) send(p object.PartitionID, body *command.Write) *command.Result 
 	f := w.partitions[p]
 	body.Schema = schemaVersion
 	c := f.command(body)
-	c.Settled = max(c.Settled, 20) - 20
+	c.Acknowledged = max(c.Acknowledged, 20) - 20
 	first := f.entry(c)[0].(*command.Result)
 	repeat := func() {
 		again := f.entry(c)[0].(*command.Result)

@@ -296,9 +296,9 @@ func TestCommandsAreExecutedOnce(t *testing.T) {
 	f.expect("refused", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
 	f.expect("refused again", outcome(f.entry(refused)[0].(*command.Result)), "elsewhere")
 
-	// Settled by a later command: forgotten, and not executed.
+	// Acknowledged by a later command: forgotten, and not executed.
 	f.write(create(directoryTable, 8, 1, 10))
-	f.expect("settled", outcome(f.entry(c)[0].(*command.Result)), "expired")
+	f.expect("acknowledged", outcome(f.entry(c)[0].(*command.Result)), "expired")
 	f.expect("executed once", chunkOutcome(t, f.point(directoryTable, 7, 10)), "7,2,s")
 
 	// A new incarnation voids the old one.
@@ -348,12 +348,12 @@ func TestResultsTakePlaces(t *testing.T) {
 		return n
 	}
 	for range 10 {
-		f.do(&command.Settle{}) // settles all before it
+		f.do(&command.Settle{}) // acknowledges all before it
 	}
 	if n := places(); n != 1 {
 		t.Errorf("%d records of results, want 1", n)
 	}
-	f.unsettled = true
+	f.unacknowledged = true
 	first := f.next + 1
 	for range 10 {
 		f.do(&command.Settle{})
@@ -364,16 +364,16 @@ func TestResultsTakePlaces(t *testing.T) {
 	for range 10 { // a repeat leaves nothing
 		f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Body: &command.Settle{}})
 	}
-	// One that only settles is noted: what is settled is not executed after a restart.
-	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Settled: first + 5, Body: &command.Settle{}})
+	// One that only acknowledges is noted: what is acknowledged is not executed after a restart.
+	f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first}, Acknowledged: first + 5, Body: &command.Settle{}})
 	before := content(t, f.space)
 	f.reopen()
 	refused := f.entry(&command.Command{ID: object.CommandID{Node: "a", Incarnation: 1, Sequence: first + 4}, Body: &command.Settle{}})
-	f.expect("settled", outcome(refused[0].(*command.Result)), "expired")
+	f.expect("acknowledged", outcome(refused[0].(*command.Result)), "expired")
 	if !maps.Equal(before, content(t, f.space)) {
 		t.Error("a refused command has changed what is stored")
 	}
-	f.unsettled = false
+	f.unacknowledged = false
 	f.do(&command.Settle{})
 	f.do(&command.Settle{})
 	if n := places(); n != 1 {

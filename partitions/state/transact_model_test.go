@@ -140,7 +140,7 @@ func runTransactModel(t *testing.T, seed uint64, steps int, counts map[string]in
 	}()
 	for p := object.PartitionID(1); p <= modelPartitions; p++ {
 		b.parts[p] = newFixture(t, p)
-		b.parts[p].unsettled = true
+		b.parts[p].unacknowledged = true
 	}
 	for p := 1; p <= modelPartitions; p++ {
 		b.values[comer+p], b.want[comer+p] = absent, absent

@@ -315,7 +315,7 @@ func TestQueueIsFair(t *testing.T) {
 // queue outlives a restart and goes with a copy of the state.
 func TestRepeatOfWaiting(t *testing.T) {
 	f := newPair(t)
-	f.unsettled = true
+	f.unacknowledged = true
 	f.says("holder", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
 	w := increment(directoryTable, 1, 10)
 	w.Schema = schemaVersion
@@ -352,7 +352,7 @@ func (f *fixture) pends0(t *testing.T) *Pending {
 // Withdraw takes a command out of the queue; who waits behind it goes on.
 func TestWithdraw(t *testing.T) {
 	f := newPair(t)
-	f.unsettled = true
+	f.unacknowledged = true
 	f.says("reader", effects(tx(1), two, effectOn(idOf(directoryTable, 1), 10, command.EffectNone, f.revisionOf(directoryTable, 1), nil)), "yes")
 	c := f.command(waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10))))
 	p := f.entry(c)[0].(*Pending)

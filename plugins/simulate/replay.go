@@ -164,12 +164,12 @@ func (w *world) place(ctx context.Context, l *trace.Line) error {
 			return err
 		}
 	}
-	w.settle(l)
+	w.placeObjects(l)
 	return nil
 }
 
-// settle has the objects live at their places that a command creates, or meets first.
-func (w *world) settle(l *trace.Line) {
+// placeObjects has the objects live at their places that a command creates, or meets first.
+func (w *world) placeObjects(l *trace.Line) {
 	for _, creating := range []bool{true, false} {
 		for i := range l.Touches {
 			t := &l.Touches[i]

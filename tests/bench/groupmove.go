@@ -105,7 +105,7 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	for i := range groupWriters {
 		running.Go(func() { m.write(clients, i) })
 	}
-	time.Sleep(settleTime) // caches and leaders come to where they are needed
+	time.Sleep(pauseBeforeRun) // caches and leaders come to where they are needed
 	m.forget()
 	var took [phases]time.Duration
 	began := time.Now()

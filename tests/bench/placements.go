@@ -158,9 +158,9 @@ func (p *placements) partitions() []int {
 	return ids
 }
 
-// settleTime is what is waited before a run, so that it does not pay for what the one before
+// pauseBeforeRun is what is waited before a run, so that it does not pay for what the one before
 // has left to be flushed and compacted.
-const settleTime = 2 * time.Second
+const pauseBeforeRun = 2 * time.Second
 
 // compare measures each table, in turns, and returns the best result of each. Each round
 // begins with another table. around is called before and after each measurement.
@@ -170,7 +170,7 @@ func (p *placements) compare(tables []string, measure func(at int) (result, erro
 		for n := range tables {
 			i := (n + round) % len(tables)
 			table := tables[i]
-			time.Sleep(settleTime)
+			time.Sleep(pauseBeforeRun)
 			after := around(i)
 			got, err := measure(i)
 			if err != nil {

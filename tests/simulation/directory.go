@@ -76,7 +76,7 @@ func (n *node) locate(t *task, r *ref) error {
 	static := w.keys[r.key].Static
 	switch {
 	case r.doubt:
-		return n.settleDoubt(t, r)
+		return n.resolveDoubt(t, r)
 	case r.part != 0:
 		return nil
 	}
@@ -88,10 +88,10 @@ func (n *node) locate(t *task, r *ref) error {
 		r.follow(object.Location{Partition: w.home(r.key)}, fromHome, false)
 		return nil
 	}
-	return n.settleDoubt(t, r)
+	return n.resolveDoubt(t, r)
 }
 
-func (n *node) settleDoubt(t *task, r *ref) error {
+func (n *node) resolveDoubt(t *task, r *ref) error {
 	l, err := n.confirm(t, r.key)
 	if err != nil {
 		return err

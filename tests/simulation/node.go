@@ -61,10 +61,10 @@ func (n *node) lane(p object.PartitionID) *lane {
 	return l
 }
 
-func (l *lane) begin() (sequence, settled uint64) {
-	sequence, settled = l.base+uint64(len(l.answered)), l.base
+func (l *lane) begin() (sequence, acknowledged uint64) {
+	sequence, acknowledged = l.base+uint64(len(l.answered)), l.base
 	l.answered = append(l.answered, false)
-	return sequence, settled
+	return sequence, acknowledged
 }
 
 func (l *lane) end(sequence uint64) {
@@ -168,9 +168,9 @@ func (n *node) restart() {
 
 // command numbers a command to a partition.
 func (n *node) command(p object.PartitionID, body command.Body) (encoded []byte, sequence uint64) {
-	sequence, settled := n.lane(p).begin()
+	sequence, acknowledged := n.lane(p).begin()
 	return command.AppendCommand(nil, &command.Command{
-		ID:      object.CommandID{Node: n.name, Incarnation: n.incarnation, Sequence: sequence},
-		Settled: settled, Body: body,
+		ID:           object.CommandID{Node: n.name, Incarnation: n.incarnation, Sequence: sequence},
+		Acknowledged: acknowledged, Body: body,
 	}), sequence
 }

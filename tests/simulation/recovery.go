@@ -16,18 +16,18 @@ import (
 // has forget, and has indexes built, while the replica leads.
 func watch(t *task, r *replica) {
 	term := r.g.term
-	type sight struct {
+	type firstSeen struct {
 		since micros
 		state command.TransactionState
 	}
-	seen := make(map[object.TransactionID]sight)
+	seen := make(map[object.TransactionID]firstSeen)
 	busy := make(map[object.TransactionID]bool)
 	for r.g.leader == r && r.g.term == term {
-		now := make(map[object.TransactionID]sight)
+		now := make(map[object.TransactionID]firstSeen)
 		for _, info := range transactionsOf(r) {
 			s, known := seen[info.ID]
 			if !known || s.state != info.State {
-				s = sight{t.w.now, info.State}
+				s = firstSeen{t.w.now, info.State}
 			}
 			now[info.ID] = s
 			age := t.w.now - s.since

@@ -32,7 +32,7 @@ func (w *world) simulate(out io.Writer) outcome {
 	if w.failure == nil {
 		w.begin()
 		w.run(func() bool { return w.clients == 0 })
-		w.settle()
+		w.quiesce()
 	}
 	if w.failure == nil {
 		w.check()
@@ -120,9 +120,9 @@ func (w *world) inject(f *fault, draw func(int) int) {
 	}
 }
 
-// settle ends all faults and lets everything come to its end: moves, recoveries, the
+// quiesce ends all faults and lets everything come to its end: moves, recoveries, the
 // replicas that lag.
-func (w *world) settle() {
+func (w *world) quiesce() {
 	if w.failure != nil {
 		return
 	}

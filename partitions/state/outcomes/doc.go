@@ -3,7 +3,7 @@
 // A node counts its commands, and says with each which outcomes it has; a node that was started again has a
 // greater incarnation, which voids what was before. Who applies an entry asks for each command:
 //
-//	switch v, outcome := w.Admit(id, settled); v {
+//	switch v, outcome := w.Admit(id, acknowledged); v {
 //	case outcomes.Execute:
 //		w.Remember(id, execute())
 //	case outcomes.Repeat: // it was before: the answer is outcome

@@ -7,7 +7,7 @@ import (
 )
 
 // window is what is remembered of the commands of one node: those of the
-// sequences from base on. What lies below is forgotten: settled by the sender, or
+// sequences from base on. What lies below is forgotten: acknowledged by the sender, or
 // pushed out by newer results. All of it follows from the log.
 type window struct {
 	node        object.NodeID
@@ -39,16 +39,16 @@ const (
 	keptBytes   = 64 << 10
 )
 
-// admit decides about a command and forgets what its window has settled.
-func (s *window) admit(id object.CommandID, settled uint64) (Verdict, []byte) {
+// admit decides about a command and forgets what its window has acknowledged.
+func (s *window) admit(id object.CommandID, acknowledged uint64) (Verdict, []byte) {
 	if id.Incarnation < s.incarnation {
 		return Expired, nil
 	}
 	if id.Incarnation > s.incarnation {
 		*s = window{node: s.node, incarnation: id.Incarnation, stored: s.stored, touched: s.touched, restarted: true}
 	}
-	if settled > s.base {
-		s.forget(settled)
+	if acknowledged > s.base {
+		s.forget(acknowledged)
 	}
 	if id.Sequence < s.base {
 		return Expired, nil

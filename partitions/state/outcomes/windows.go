@@ -45,9 +45,9 @@ func (w *Windows) find(node object.NodeID) *window {
 	return w.last
 }
 
-// Admit decides about a command, and forgets those below settled, whose outcomes its sender has. The outcome is
+// Admit decides about a command, and forgets those below acknowledged, whose outcomes its sender has. The outcome is
 // that of a command that is to be repeated.
-func (w *Windows) Admit(id object.CommandID, settled uint64) (v Verdict, outcome []byte) {
+func (w *Windows) Admit(id object.CommandID, acknowledged uint64) (v Verdict, outcome []byte) {
 	s := w.find(id.Node)
 	if s == nil {
 		if len(w.of) >= MaxSenders {
@@ -57,7 +57,7 @@ func (w *Windows) Admit(id object.CommandID, settled uint64) (v Verdict, outcome
 		w.of[id.Node] = s
 	}
 	w.touch(s)
-	return s.admit(id, settled)
+	return s.admit(id, acknowledged)
 }
 
 func (w *Windows) touch(s *window) {
