@@ -114,6 +114,9 @@ func (r *running) startOnce(ctx context.Context) error {
 	if u, ok := r.st.tree.(*ast.Unsupported); ok { // it ends a transaction that has failed
 		return r.utility(ctx, &plan.Utility{Statement: u})
 	}
+	if x := explainsPrepared(r.st.tree); x != nil {
+		return r.explainPrepared(ctx, x)
+	}
 	if fills(r.st.tree) && !r.partly {
 		return r.fill(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 )
@@ -21,6 +22,8 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 		if st := s.statements[u.Name]; st != nil {
 			return st.about.Columns
 		}
+	case *ast.Explain:
+		return bind.ExplainColumns(u)
 	case *ast.Fetch:
 		if p := s.portals[u.Cursor]; p != nil && !u.Move {
 			return p.about.Columns

@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -267,13 +266,10 @@ func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error
 		return nil, err
 	}
 	inner.Tables, inner.Hidden = b.tables, b.hidden
-	t := datum.Text
-	if root.Plan = inner; root.Format == plan.JSONFormat {
-		t = datum.JSON
-	}
+	root.Plan = inner
 	return &plan.Plan{
 		Tag:       "EXPLAIN",
-		Columns:   []session.Column{{Name: "QUERY PLAN", Type: t}},
+		Columns:   ExplainColumns(s),
 		Reads:     !s.Analyze || inner.Reads,
 		Cacheable: inner.Cacheable,
 		Root:      root,

@@ -3,10 +3,21 @@ package bind
 import (
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
+
+// ExplainColumns describe the result of an EXPLAIN.
+func ExplainColumns(s *ast.Explain) []session.Column {
+	x, t := &plan.Explain{Analyze: s.Analyze}, datum.Text
+	if explainOptions(x, s.Options) == nil && x.Format == plan.JSONFormat {
+		t = datum.JSON
+	}
+	return []session.Column{{Name: "QUERY PLAN", Type: t}}
+}
 
 // explainOptions reads the options of EXPLAIN (...) beside ANALYZE and VERBOSE.
 func explainOptions(x *plan.Explain, list []ast.Option) error {
@@ -28,7 +39,9 @@ func explainOptions(x *plan.Explain, list []ast.Option) error {
 			if !x.Analyze && !off {
 				return pgerror.New(pgerror.InvalidParameterValue, "EXPLAIN option WAL requires ANALYZE")
 			}
-		case "buffers", "summary", "settings": // what they would show is not there, or always
+		case "summary":
+			x.NoSummary = off
+		case "buffers", "settings": // what they would show is not there
 		case "format":
 			switch text {
 			case "text":

@@ -27,6 +27,9 @@ func (p *parser) explain() (ast.Statement, error) {
 		e.Statement, err = p.prepared()
 	case p.atWord("declare"):
 		e.Statement, err = p.cursor()
+		if c, ok := e.Statement.(*ast.DeclareCursor); ok {
+			e.Statement = c.Query
+		}
 	case p.atWord("create"):
 		e.Statement, err = p.create()
 		switch s := e.Statement.(type) {

@@ -24,7 +24,7 @@ func (e *Explain) Text(facts *Facts) []string {
 	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose}
 	top := x.root(e.Plan.Root)
 	top.inputs = append(top.inputs, x.apart()...)
-	summary := e.Plan.summary(facts, e.Verbose)
+	summary := e.Plan.summary(facts, e.Verbose, !e.NoSummary)
 	if e.Format == TextFormat {
 		t := &textWriter{explain: e, facts: facts}
 		t.node(top, 0)

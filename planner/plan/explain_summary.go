@@ -9,7 +9,7 @@ import (
 )
 
 // summary is what EXPLAIN says of the whole statement: where its objects are, and what happened.
-func (p *Plan) summary(f *Facts, verbose bool) fields {
+func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	var list fields
 	say := func(name string, value any) { list = append(list, field{name: name, value: value}) }
 	if verbose {
@@ -49,6 +49,9 @@ func (p *Plan) summary(f *Facts, verbose bool) fields {
 	say("Retries", int64(f.Retries))
 	say("Objects Looked At", f.Scanned)
 	say("Rows Sent By Partitions", f.Travelled)
+	if !times {
+		return list
+	}
 	say("Locating Time", ms(f.Locating))
 	say("Planning Time", ms(f.Planning))
 	say("Execution Time", ms(f.Executing))

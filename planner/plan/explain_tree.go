@@ -470,7 +470,7 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 		n.tell("Alias", a.Table.Name)
 	}
 	if x.verbose && len(p.Project) > 0 {
-		n.say("Output", exprList(p.Project))
+		n.say("Output", listed(p.Project))
 	}
 	all := x.facts.tableRows(a.Table)
 	n.rows = a.FoundRows(all)

@@ -107,6 +107,8 @@ type Explain struct {
 	Format  Format
 	// NoCosts and NoTiming leave out estimates, and times of stages.
 	NoCosts, NoTiming bool
+	// NoSummary leaves out the times of the whole statement.
+	NoSummary bool
 }
 
 // Utility is a statement about the session: SET, SHOW, BEGIN, PREPARE, ...

@@ -40,7 +40,9 @@ func show(x expr.Expr) string {
 // maxListed bounds the expressions of a list that are shown.
 const maxListed = 20
 
-func exprList(list []expr.Expr) string {
+func exprList(list []expr.Expr) string { return strings.Join(listed(list), ", ") }
+
+func listed(list []expr.Expr) []string {
 	parts := make([]string, 0, min(len(list), maxListed+1))
 	for i, x := range list {
 		if i == maxListed {
@@ -53,7 +55,7 @@ func exprList(list []expr.Expr) string {
 		}
 		parts = append(parts, show(x))
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }
 
 func orderList(order []command.Order, input Stage) string {

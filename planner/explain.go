@@ -1,0 +1,41 @@
+package planner
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/dialect"
+)
+
+// explainsPrepared returns the EXECUTE of an EXPLAIN EXECUTE; nil for other statements.
+func explainsPrepared(tree ast.Statement) *ast.Execute {
+	e, ok := tree.(*ast.Explain)
+	if !ok {
+		return nil
+	}
+	x, _ := e.Statement.(*ast.Execute)
+	return x
+}
+
+// explainPrepared becomes the EXPLAIN of the statement that x names, with the values of its parameters.
+func (r *running) explainPrepared(ctx context.Context, x *ast.Execute) error {
+	st, params, err := r.prepared(ctx, x)
+	if err != nil {
+		return err
+	}
+	explain := *r.st.tree.(*ast.Explain)
+	if explain.Statement, err = dialect.Parse(ctx, st.text); err != nil {
+		return err
+	}
+	if _, nested := explain.Statement.(*ast.Explain); nested || explain.Statement == nil {
+		return pgerror.NotSupported("EXPLAIN of this statement").At(x.Position())
+	}
+	in := running{s: r.s, st: &statement{text: r.st.text, tree: &explain, deferred: true, declared: st.about.Params}, params: params}
+	if err := in.start(ctx); err != nil {
+		return err
+	}
+	r.s.fix() // as for EXECUTE: the name may mean another statement later
+	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
+	return nil
+}
