@@ -147,7 +147,7 @@ func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
 		}
 		g.known[key] = i
 	}
-	return expr.NewColumn(aggregateBase+i, g.calls[i].Type(), a.Fn.Name)
+	return expr.NewColumn(aggregateBase+i, ofRows(a.Type(), a.Args), a.Fn.Name)
 }
 
 // nullsFirst is where NULLs go: by default they are greater than all values.

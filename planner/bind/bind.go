@@ -104,7 +104,7 @@ func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 		return nil, b.Config.Catalog.NameTypes(err)
 	}
 	for i := range p.Columns {
-		if t := &p.Columns[i].Type; t.Is(datum.Record) { // see rowTypes
+		if t := &p.Columns[i].Type; t.Is(datum.Record) || t.Is(datum.RecordArray) { // see rowTypes
 			t.Mod = -1
 		}
 	}

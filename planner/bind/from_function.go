@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -36,6 +38,14 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	r, first, at := &relation{name: name}, b.optimizer.Columns(rows.Width()), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
+		if call, ok := fn.Call.(*ast.Call); ok && call.Name == "unnest" && len(series) == 1 && (series[0].Type.Is(datum.Record) || fn.ColumnDefs != nil) {
+			columns, err := b.rowColumns(fn, expr.NewColumn(first+at, series[0].Type, name))
+			if err != nil {
+				return nil, err
+			}
+			r.columns, at = append(r.columns, columns...), ends[i]
+			continue
+		}
 		fields, err := b.recordFields(fn)
 		if err != nil {
 			return nil, err
@@ -66,6 +76,44 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 		return nil, err
 	}
 	return f.add(r, &logical.Rows{Base: first, Stage: sideBySide(rows), Outer: l.known.Outer}), nil
+}
+
+// rowColumns are the columns of unnest of an array of rows: their fields, which a column definition list may name.
+func (b *Binder) rowColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
+	known := b.rowTypes.fields(row.Typ)
+	if fn.ColumnDefs != nil {
+		if !row.Typ.Is(datum.Record) {
+			return nil, errDefinitionList(fn)
+		}
+		defined, err := b.recordFields(fn)
+		if err != nil {
+			return nil, err
+		}
+		named := &datum.RowType{}
+		for _, f := range defined {
+			named.Names, named.Types = append(named.Names, f.name), append(named.Types, f.typ)
+		}
+		if known != nil && !slices.EqualFunc(known.Types, named.Types, datum.Type.Is) {
+			return nil, pgerror.New(pgerror.DatatypeMismatch, "function return row and query-specified return row do not match")
+		}
+		known = named
+	}
+	if known == nil {
+		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is required for functions returning \"record\"").At(fn.Position())
+	}
+	columns := make([]scopeColumn, len(known.Names))
+	for i, name := range known.Names {
+		x, err := expr.NewField(row, i, name, known.Types[i])
+		if err != nil {
+			return nil, At(err, fn)
+		}
+		columns[i] = scopeColumn{name: name, typ: known.Types[i], x: x}
+	}
+	return columns, nil
+}
+
+func errDefinitionList(fn *ast.TableFunc) error {
+	return pgerror.New(pgerror.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(fn.ColumnDefs[0].Position())
 }
 
 // functionsOf are the functions of an item in FROM.
@@ -104,6 +152,8 @@ func sideBySide(rows *plan.RowsFrom) plan.Stage {
 func (b *Binder) functionSeries(fn *ast.TableFunc, p *Clause) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {
+	case ok && call.Name == "unnest" && len(call.Args) == 1 && setReturning(call):
+		return b.series(call, p)
 	case fn.ColumnDefs != nil, ok && populated(call) != nil:
 		return b.records(fn, call, p)
 	case ok && setReturning(call):

@@ -24,7 +24,7 @@ func (b *Binder) records(fn *ast.TableFunc, call *ast.Call, p *Clause) ([]*plan.
 	}
 	if call == nil || args == 1 && !strings.HasSuffix(call.Name, "_to_record") && !strings.HasSuffix(call.Name, "_to_recordset") ||
 		!strings.HasPrefix(call.Name, "json") || len(call.Args) != args {
-		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(fn.ColumnDefs[0].Position())
+		return nil, errDefinitionList(fn)
 	}
 	x, err := b.Expr(call.Args[args-1], p)
 	if err != nil {

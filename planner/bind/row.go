@@ -48,6 +48,20 @@ func (r *rowTypes) fields(t datum.Type) *datum.RowType {
 	return r.list[t.Mod]
 }
 
+// ofRows is the type of what an aggregate or window function returns. Where that is one of the rows that it is given,
+// or an array of them, their fields stay known.
+func ofRows(result datum.Type, args []expr.Expr) datum.Type {
+	isRows := func(t datum.Type) bool { return t.Is(datum.Record) || t.Is(datum.RecordArray) }
+	if !isRows(result) || len(args) == 0 || !isRows(args[0].Type()) {
+		return result
+	}
+	mod := args[0].Type().Mod
+	if slices.ContainsFunc(args, func(x expr.Expr) bool { return isRows(x.Type()) && x.Type().Mod != mod }) {
+		return result
+	}
+	return result.WithMod(mod)
+}
+
 // newRow makes a row of named fields.
 func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
 	for i := range fields {

@@ -201,7 +201,10 @@ func elementsOf(call *ast.Call, array expr.Expr) (*plan.Series, error) {
 		}
 		return nil, noFunction(call.Name, call, []expr.Expr{array})
 	}
-	return &plan.Series{Kind: plan.Unnest, Args: []expr.Expr{array}, Type: elem.WithMod(-1)}, nil
+	if !elem.Is(datum.Record) { // see rowTypes
+		elem.Mod = -1
+	}
+	return &plan.Series{Kind: plan.Unnest, Args: []expr.Expr{array}, Type: elem}, nil
 }
 
 // noElements are columns without rows.

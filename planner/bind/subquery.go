@@ -91,6 +91,9 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 	if !ok {
 		return t, pgerror.New(pgerror.UndefinedObject, "could not find array type for data type %s", t)
 	}
+	if t.Is(datum.Record) { // see rowTypes
+		array.Mod = t.Mod
+	}
 	return array, nil
 }
 

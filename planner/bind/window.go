@@ -82,7 +82,7 @@ func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
 		return nil, err
 	}
 	i := p.windows.add(call)
-	return expr.NewColumn(windowBase+i, value.Type(), e.Name), nil
+	return expr.NewColumn(windowBase+i, ofRows(value.Type(), args), e.Name), nil
 }
 
 func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *Clause) (*expr.Aggregate, error) {
