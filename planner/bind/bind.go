@@ -192,9 +192,13 @@ type Binder struct {
 	where map[*expr.Column]int
 	// changes says that WITH has statements that change data: a query finds the rows of all then.
 	changes bool
-	merging bool       // the statement is MERGE
-	with    *withScope // the queries of WITH that names can mean here; nil: none
-	steps   int        // references to what differs in each step of a recursive query
+	// checking says that the view which is written through, or one above it, has CHECK OPTION.
+	checking bool
+	merging  bool       // the statement is MERGE
+	with     *withScope // the queries of WITH that names can mean here; nil: none
+	steps    int        // references to what differs in each step of a recursive query
+	// boundAgain counts the calls of bindAgain.
+	boundAgain int
 	// unrecursive is the part of a query that is being bound, where a recursive one cannot refer to itself; "": none.
 	unrecursive string
 	queries     []planned

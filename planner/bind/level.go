@@ -58,6 +58,9 @@ func (s *Scope) outer() *Scope {
 // findColumn resolves a name to a column of the scope, or of the nearest one around it that has one.
 func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
+		if in.skipped {
+			continue
+		}
 		found, r, e := b.column(in, ref)
 		if e == nil {
 			return found, in, nil
@@ -120,6 +123,9 @@ func (b *Binder) outerParam(o *outerValues, known *map[int]*expr.Param, index in
 // findRelation finds the relation that a qualifier names, in the scope or in one around it.
 func (b *Binder) findRelation(s *Scope, parts []string, at ast.Node) (r *relation, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
+		if in.skipped {
+			continue
+		}
 		r, e := b.qualifier(in, parts, at)
 		if e == nil {
 			return r, in, nil

@@ -18,6 +18,10 @@ import (
 type Scope struct {
 	relations []*relation
 	level     *level // the queries around it; nil: none
+	// skipped says that queries within it do not see its relations for now (see bindAgain).
+	skipped bool
+	// queries are the subqueries over its rows, by their trees; nil where nobody compares them (see sameQuery).
+	queries map[string]*expr.Subquery
 }
 
 // relation is a table that a statement names, under the name that it gives it.

@@ -226,7 +226,11 @@ func nameEnd(s []rune, at int, star bool) int {
 // are given.
 func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
 	n := noting(t)
-	q, err := b.definition(s, n)
+	define := b.definition
+	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
+		define = b.described
+	}
+	q, err := define(s, n)
 	if err != nil {
 		return nil, err
 	}
@@ -246,6 +250,15 @@ func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset 
 	}
 	v.Text, v.Uses, err = n.cut(text, offset)
 	return q.columns, err
+}
+
+// described binds a query that changes data for its columns alone: nothing of it gets into the plan but the schemas
+// that it needs.
+func (b *Binder) described(s *ast.Select, _ *naming) (query, error) {
+	apart := New(b.Context, b.Config)
+	q, err := apart.query(s, nil, nil)
+	b.needs = append(b.needs, slices.DeleteFunc(apart.needs, func(need catalog.Need) bool { return need.Class != catalog.SchemaClass })...)
+	return q, err
 }
 
 // definition binds the query of a view that is made. Who makes it need not be allowed to read what it

@@ -13,8 +13,12 @@ import (
 type withQuery struct {
 	*logical.With
 	clause  *ast.CTE
-	columns *query       // nil while it is not known which columns it has
-	frame   *outerValues // see level.frame
+	columns *query // nil while it is not known which columns it has
+	// scope is that of its WITH, place its number there, and level that of the query with the WITH.
+	scope *withScope
+	place int
+	level *level
+	begun bool // to be bound
 	// base is the first side of a UNION whose second side is being bound: that may refer to the query,
 	// which makes it recursive.
 	base *selection
@@ -29,14 +33,26 @@ type withQuery struct {
 
 // withScope holds the queries of one WITH clause that names can mean.
 type withScope struct {
-	queries map[string]*withQuery
-	around  *withScope // of the queries around; nil: none
+	queries   map[string]*withQuery
+	around    *withScope // of the queries around; nil: none
+	recursive bool
+	binding   *withQuery // the one that is being bound; nil: none
+	// again, if not nil, is the query that is bound anew (see bindAgain). Without RECURSIVE it does not know those behind it.
+	again *withQuery
+}
+
+func newWithQuery(c *ast.CTE, scope *withScope, place int, l *level) *withQuery {
+	return &withQuery{With: &logical.With{Name: c.Name, Hint: c.Materialized}, clause: c, scope: scope, place: place, level: l}
 }
 
 // Find returns the query that a name means; nil where it means none.
 func (s *withScope) find(name string) *withQuery {
 	for ; s != nil; s = s.around {
-		if q := s.queries[name]; q != nil {
+		switch q := s.queries[name]; {
+		case q == nil:
+		case s.again != nil && s.recursive && q.place == s.again.place:
+			return s.again
+		case s.again == nil || s.recursive || q.place < s.again.place:
 			return q
 		}
 	}
@@ -48,41 +64,58 @@ func (b *Binder) restoreWith(around *withScope) { b.with = around }
 
 // withClause binds WITH. Its queries stand at the level of the one that it belongs to.
 func (b *Binder) withClause(w *ast.With, l *level) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), around: b.with}
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), around: b.with, recursive: w.Recursive}
 	b.with = scope
+	list, names := make([]*withQuery, len(w.Tables)), make(map[string]bool, len(w.Tables))
 	for i := range w.Tables {
 		c := &w.Tables[i]
-		if scope.queries[c.Name] != nil {
+		if names[c.Name] {
 			return pgerror.New(pgerror.DuplicateAlias, "WITH query name %q specified more than once", c.Name).At(c.Position())
 		}
-		s, ok := c.Query.(*ast.Select)
-		if !ok {
-			levels, err := b.levelsOf(func() error { return b.withChange(c, l) })
-			if err != nil {
-				return err
-			}
-			scope.queries[c.Name].levels = levels
-			continue
+		if names[c.Name], list[i] = true, newWithQuery(c, scope, i, l); w.Recursive {
+			scope.queries[c.Name] = list[i] // each can name all, and itself
 		}
-		q := &withQuery{With: &logical.With{Name: c.Name, Hint: c.Materialized}, clause: c, frame: l.frame()}
-		if w.Recursive {
-			scope.queries[c.Name] = q // within itself it means itself
-		}
-		uses, steps := l.uses(), b.steps
-		levels, err := b.levelsOf(func() error { return b.withOne(q, s, l, w.Recursive) })
-		if err != nil {
+	}
+	for _, q := range list {
+		if err := b.withMember(q); err != nil {
 			return err
 		}
-		q.levels, q.Dependent = levels, l.uses() != uses || b.steps != steps
-		scope.queries[c.Name] = q
+		scope.queries[q.Name] = q
 	}
 	return nil
 }
 
+// withMember binds a query or statement of WITH, unless one before it has named it.
+func (b *Binder) withMember(q *withQuery) error {
+	if q.begun {
+		return nil
+	}
+	q.begun = true
+	with, binding := b.with, q.scope.binding
+	b.with, q.scope.binding = q.scope, q
+	defer func() { b.with, q.scope.binding = with, binding }()
+	var err error
+	if changesData(*q.clause) {
+		q.levels, err = b.levelsOf(func() error { return b.withChange(q) })
+		return err
+	}
+	uses, steps := q.level.uses(), b.steps
+	q.levels, err = b.levelsOf(func() error { return b.withOne(q) })
+	q.Dependent = q.level.uses() != uses || b.steps != steps
+	return err
+}
+
+func changesData(c ast.CTE) bool {
+	_, reads := c.Query.(*ast.Select)
+	return !reads
+}
+
 // withChange binds an INSERT, UPDATE or DELETE of WITH.
-func (b *Binder) withChange(c *ast.CTE, l *level) error {
+func (b *Binder) withChange(q *withQuery) error {
+	c := q.clause
+	q.misplaced = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
 	switch {
-	case l != nil:
+	case q.level != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Position())
 	case b.naming != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
@@ -105,18 +138,18 @@ func (b *Binder) withChange(c *ast.CTE, l *level) error {
 	if err != nil {
 		return err
 	}
-	q := &withQuery{With: &logical.With{Name: c.Name, Change: p.Root}, clause: c}
+	q.Change, q.Hint = p.Root, ast.MaterializedDefault
 	if err := q.named(query{columns: p.Columns}); err != nil {
 		return err
 	}
 	b.optimizer.Change(q.With)
-	b.with.queries[c.Name] = q
 	return nil
 }
 
 // withOne binds one query of WITH. Each part of it is bound once: whether a query is recursive is known
 // when a reference to it is met.
-func (b *Binder) withOne(q *withQuery, s *ast.Select, l *level, recursive bool) error {
+func (b *Binder) withOne(q *withQuery) error {
+	s, l, recursive := q.clause.Query.(*ast.Select), q.level, q.scope.recursive
 	if !recursive && (q.clause.Search != nil || q.clause.Cycle != nil) {
 		return pgerror.New(pgerror.SyntaxError, "WITH query is not recursive").At(q.clause.Position())
 	}
@@ -269,6 +302,12 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	if q == nil {
 		return nil, nil
 	}
+	if err := b.withMember(q); err != nil {
+		return nil, err
+	}
+	if (q.columns == nil || q.working) && q.scope.binding != q {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "mutual recursion between WITH items is not implemented").At(q.clause.Position())
+	}
 	if q.columns == nil {
 		if err := q.recur(); err != nil {
 			return nil, err
@@ -277,14 +316,17 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	switch {
 	case q.Change != nil && len(q.columns.columns) == 0:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", q.Name).At(e.Position())
-	case q.working && f.scope.level.frame() != q.frame:
+	case q.working && f.scope.level.frame() != q.level.frame():
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within a subquery", q.Name).At(e.Position())
 	case q.working && b.unrecursive != "":
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within %s", q.Name, b.unrecursive).At(e.Position())
 	case q.working && q.again:
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear more than once", q.Name).At(e.Position())
-	case q.Dependent && f.scope.level.frame() != q.frame:
-		return nil, pgerror.NotSupported("a WITH query that depends on an outer query, within a subquery").At(e.Position())
+	case q.Dependent && f.scope.level.frame() != q.level.frame():
+		var err error
+		if q, err = b.bindAgain(q, f); err != nil {
+			return nil, err
+		}
 	}
 	if err := b.nest(q.levels); err != nil {
 		return nil, err

@@ -104,3 +104,10 @@ RESET ROLE;
 DROP OWNED BY filler CASCADE;
 DROP ROLE filler;
 DROP TABLE sa;
+-- The rows may be those that a statement of WITH returns. It is carried out once.
+CREATE TABLE recent (id int PRIMARY KEY, n int);
+INSERT INTO recent SELECT g, g FROM generate_series(1, 5) g;
+CREATE TABLE archived (a, b) AS WITH gone AS (DELETE FROM recent WHERE id < 3 RETURNING *), rest AS (UPDATE recent SET n = n + 1 WHERE id >= 3) TABLE gone;
+CREATE TABLE unfilled AS WITH gone AS (DELETE FROM recent RETURNING *) TABLE gone WITH NO DATA;
+SELECT * FROM archived UNION ALL SELECT * FROM recent UNION ALL SELECT * FROM unfilled ORDER BY 1;
+DROP TABLE recent, archived, unfilled;
