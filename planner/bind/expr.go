@@ -105,9 +105,11 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Like:
 		return b.like(e, p)
 	case *ast.In:
-		return b.in(e, p)
+		x, err := b.in(e, p)
+		return b.sameQuery(e, p, x, err)
 	case *ast.AnyAll:
-		return b.anyAll(e, p)
+		x, err := b.anyAll(e, p)
+		return b.sameQuery(e, p, x, err)
 	case *ast.Case:
 		return b.caseExpr(e, p.oneRow("CASE"))
 	case *ast.Coalesce:
@@ -131,11 +133,14 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Subscript:
 		return b.subscript(e, p)
 	case *ast.Subquery:
-		return b.scalarQuery(e, p)
+		x, err := b.scalarQuery(e, p)
+		return b.sameQuery(e, p, x, err)
 	case *ast.Exists:
-		return b.exists(e, p)
+		x, err := b.exists(e, p)
+		return b.sameQuery(e, p, x, err)
 	case *ast.ArraySubquery:
-		return b.arrayQuery(e, p)
+		x, err := b.arrayQuery(e, p)
+		return b.sameQuery(e, p, x, err)
 	case *ast.Grouping:
 		return b.grouping(e, p)
 	}

@@ -37,10 +37,6 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, err
 	}
 	n := &plan.Insert{Table: t}
-	if s.Source != nil && len(s.Source.Locking) > 0 {
-		l := s.Source.Locking[0]
-		return nil, pgerror.NotSupported("INSERT ... SELECT %s", lockWords[l.Strength]).At(l.Position())
-	}
 	switch {
 	case s.Fills:
 		err = ins.query(n)

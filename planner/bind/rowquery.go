@@ -101,19 +101,23 @@ func (b *Binder) policyExpr(e ast.Expr, t *catalog.Table, n *naming, literals *e
 	if len(b.params.Types()) > 0 {
 		return nil, noParams
 	}
-	perRow := false
-	expr.Walk(x, func(x expr.Expr) bool {
-		q, ok := x.(*expr.Subquery)
-		perRow = perRow || ok && len(q.Args) > 0
-		return !perRow
-	})
-	if perRow {
+	if asksPerRow(x) {
 		return nil, errPerRow()
 	}
 	if n.noting {
 		n.noteColumns(b.needs)
 	}
 	return x, nil
+}
+
+// asksPerRow reports whether a condition has a query that must be run for each row.
+func asksPerRow(x expr.Expr) (perRow bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		q, ok := x.(*expr.Subquery)
+		perRow = perRow || ok && len(q.Args) > 0
+		return !perRow
+	})
+	return perRow
 }
 
 func errPerRow() *pgerror.Error {

@@ -166,6 +166,9 @@ func (b *Binder) selectParts(s *ast.Select, sel *selection, l *level) error {
 	if sel.from, err = b.from(s.From, l); err != nil {
 		return err
 	}
+	if s.Distinct || len(s.GroupBy) > 0 {
+		sel.from.scope.queries = map[string]*expr.Subquery{}
+	}
 	sel.windows.named = s.Windows
 	if err := b.items(s.Items, sel); err != nil {
 		return err

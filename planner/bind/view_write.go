@@ -72,6 +72,8 @@ func (b *Binder) openView(v *catalog.Table, ref *ast.Table, verb string, begin f
 		return nil, err
 	}
 	defer back()
+	defer func(was bool) { b.checking = was }(b.checking)
+	b.checking = b.checking || v.View.Check != catalog.NoCheck
 	from, reason := singleTable(s)
 	if reason != "" {
 		return nil, notUpdatable(v, verb, reason)
@@ -156,7 +158,7 @@ func (w *written) condition(s *ast.Select) error {
 		if err != nil {
 			return Unplaced(err)
 		}
-		own, err := expr.MapColumns(x, func(id int) int { return id - w.base })
+		own, err := expr.MapColumns(w.checkable(s.Where, x), func(id int) int { return id - w.base })
 		if err != nil {
 			return err
 		}
@@ -173,12 +175,30 @@ func (w *written) condition(s *ast.Select) error {
 		if v.View.Check == catalog.NoCheck || v.View.Check == catalog.LocalCheck && !own || slices.Contains(w.checks, c) {
 			continue
 		}
-		if expr.HasSubquery(c.Cond) {
-			return pgerror.NotSupported("WITH CHECK OPTION of a view whose condition has a subquery")
+		if w.verb == "delete from" {
+			continue
+		}
+		if asksPerRow(c.Cond) {
+			return pgerror.NotSupported("WITH CHECK OPTION of a view whose condition has a subquery that depends on the row in this way").
+				WithHint("%s", errPerRow().Hint)
 		}
 		w.checks = append(w.checks, c)
 	}
 	return nil
+}
+
+// checkable is the condition x of a view as partitions can check it, where CHECK OPTION may want that: its subqueries
+// are run once, as those of policies are. It is x where they cannot be.
+func (w *written) checkable(where ast.Expr, x expr.Expr) expr.Expr {
+	b := w.binder
+	if !b.checking || w.verb == "delete from" || !expr.HasSubquery(x) {
+		return x
+	}
+	once, err := b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: &Scope{relations: []*relation{w.relation}}, once: true})
+	if err != nil {
+		return x
+	}
+	return once
 }
 
 // rename gives the row the view's columns.
@@ -194,6 +214,7 @@ func (w *written) rename(sel *selection, needs [][]catalog.Need, ref *ast.Table)
 			return pgerror.New(pgerror.InternalError, "view \"%s\" has other columns than its query", level.view.Name)
 		}
 		c.x, c.in, c.needs = sel.items[i].x, r, needs[i]
+		b.repeats(c.x) // wherever the statement names the column
 		level.columns[c.attr-1] = -1
 		if column, ok := c.x.(*expr.Column); ok && column.Index-w.base < len(w.table.Columns) {
 			level.columns[c.attr-1] = column.Index - w.base
@@ -256,13 +277,15 @@ func (w *written) asOwner(fn func() error) error {
 	return fn()
 }
 
-// ViewWritable are the columns of a new view that can be written.
-func (b *Binder) ViewWritable(v *catalog.Table) []int {
+// ViewWritable are the columns of a new view that can be written. An error says that its CHECK OPTION cannot be kept.
+func (b *Binder) ViewWritable(v *catalog.Table) ([]int, error) {
 	needs, nodes := b.needs, b.optimizer.Expressions()
 	defer func() { b.needs = needs; b.optimizer.Forget(nodes) }()
 	w, err := b.openView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
-	if err != nil {
-		return nil
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported && v.View.Check != catalog.NoCheck {
+		return nil, err
+	} else if err != nil {
+		return nil, nil
 	}
 	var list []int
 	for i, c := range w.views[0].columns {
@@ -270,5 +293,5 @@ func (b *Binder) ViewWritable(v *catalog.Table) []int {
 			list = append(list, i)
 		}
 	}
-	return list
+	return list, nil
 }

@@ -16,6 +16,8 @@ type Expression struct {
 	// what it knows of the row outside: the left side.
 	Test     expr.Expr
 	Operands []*expr.Param
+	// Repeated says that it stands in several places, so that no join can take its place.
+	Repeated bool
 	// Joined says that the optimizer has made a join of it: there is no such expression any more.
 	Joined bool
 }

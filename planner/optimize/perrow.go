@@ -89,7 +89,7 @@ func (r *perRow) expression(x expr.Expr) (expr.Expr, error) {
 // joins reports whether join makes a join of a query: by groups, or with a row by its key where these are nil.
 func (p *Planner) joins(x *expr.Subquery) (groups *grouped, ok bool, err error) {
 	e := p.expressions[x.Number]
-	if !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.repeatable(e.Query) {
+	if e.Repeated || !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.repeatable(e.Query) {
 		return nil, false, nil
 	}
 	switch {

@@ -74,6 +74,9 @@ func (p *Planner) Expression(e *logical.Expression) int {
 	return len(p.expressions) - 1
 }
 
+// Repeats says that the query of an expression may stand in several places.
+func (p *Planner) Repeats(number int) { p.expressions[number].Repeated = true }
+
 // Expressions is how many queries of expressions are known.
 func (p *Planner) Expressions() int { return len(p.expressions) }
 

@@ -21,7 +21,7 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 	}
 	e := j.planner.expressions[value.Number]
 	joins := e.Kind == plan.ExistsSubquery || e.Kind == plan.AnySubquery && kind == plan.SemiJoin
-	if !joins || len(value.Args) == 0 || c.of.empty() {
+	if !joins || e.Repeated || len(value.Args) == 0 || c.of.empty() {
 		return nil, nil
 	}
 	q := *e.Query

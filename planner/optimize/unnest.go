@@ -20,7 +20,7 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 	}
 	e := j.planner.expressions[value.Number]
 	groups, err := j.planner.groupsOf(e.Query, e.Params)
-	if groups == nil || err != nil || e.Kind != plan.ScalarSubquery || !e.Query.Grouped || slices.ContainsFunc(groups.Query.Aggregates, counts) {
+	if groups == nil || err != nil || e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped || slices.ContainsFunc(groups.Query.Aggregates, counts) {
 		return nil, err
 	}
 	result, err := groups.value(e.Query.Output[0].Expr)

@@ -1,0 +1,73 @@
+package bind
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// sameQuery makes one expression of subqueries that are written alike, where they are over rows that are grouped or made
+// distinct: so one of the select list is found again in GROUP BY and ORDER BY. x is what e was bound to.
+func (b *Binder) sameQuery(e ast.Expr, p *Clause, x expr.Expr, err error) (expr.Expr, error) {
+	q, ok := x.(*expr.Subquery)
+	if err != nil || !ok || p.Scope == nil || p.Scope.queries == nil || p.Name == "WHERE" || !ofInput(q) {
+		return x, err
+	}
+	key := string(appendTree(nil, reflect.ValueOf(e)))
+	if first := p.Scope.queries[key]; first != nil {
+		b.repeats(first)
+		return first, nil
+	}
+	p.Scope.queries[key] = q
+	return q, nil
+}
+
+// ofInput reports whether an expression reads the rows of FROM, and nothing that is computed of several.
+func ofInput(x expr.Expr) bool {
+	used := map[int]bool{}
+	expr.Columns(x, used)
+	for c := range used {
+		if c >= aggregateBase {
+			return false
+		}
+	}
+	return len(used) > 0
+}
+
+// repeats says that an expression may stand in several places of the statement.
+func (b *Binder) repeats(x expr.Expr) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		if q, ok := x.(*expr.Subquery); ok {
+			b.optimizer.Repeats(q.Number)
+		}
+		return true
+	})
+}
+
+// appendTree encodes a tree but for its positions.
+func appendTree(dst []byte, v reflect.Value) []byte {
+	switch v.Kind() {
+	case reflect.Invalid:
+	case reflect.Interface, reflect.Pointer:
+		return appendTree(dst, v.Elem())
+	case reflect.Struct:
+		dst = append(append(dst, v.Type().Name()...), '{')
+		for i := range v.NumField() {
+			dst = appendTree(dst, v.Field(i))
+		}
+	case reflect.Slice:
+		dst = append(dst, '{')
+		for i := range v.Len() {
+			dst = appendTree(dst, v.Index(i))
+		}
+	case reflect.String:
+		dst = fmt.Appendf(dst, "%q", v)
+	default:
+		if v.Type() != reflect.TypeFor[ast.Pos]() {
+			dst = fmt.Append(dst, v)
+		}
+	}
+	return append(dst, ';')
+}
