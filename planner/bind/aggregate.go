@@ -34,8 +34,8 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 	var order []expr.AggregateOrder
 	var filter expr.Expr
 	for _, o := range e.OrderBy {
-		if o.Using.Name != "" {
-			return nil, pgerror.NotSupported("ORDER BY USING").At(o.Position())
+		if err := direction(&o); err != nil {
+			return nil, err
 		}
 		x, err := b.Expr(o.Expr, inner)
 		if err != nil {

@@ -17,11 +17,8 @@ func (b *Binder) orderBy(list []ast.SortItem, sel *selection) error {
 		return errTooManyColumns()
 	}
 	for _, o := range list {
-		if o.Using.Name != "" && o.Using.Name != "<" && o.Using.Name != ">" {
-			return pgerror.NotSupported("ORDER BY USING").At(o.Position())
-		}
-		if o.Using.Name == ">" {
-			o.Desc = true
+		if err := direction(&o); err != nil {
+			return err
 		}
 		k, err := b.sortKey(o.Expr, "ORDER BY", sel)
 		if err != nil {
@@ -32,6 +29,18 @@ func (b *Binder) orderBy(list []ast.SortItem, sel *selection) error {
 			return err
 		}
 		sel.order = append(sel.order, k)
+	}
+	return nil
+}
+
+// direction makes USING < and USING > what ASC and DESC are.
+func direction(o *ast.SortItem) error {
+	switch o.Using.Name {
+	case "", "<":
+	case ">":
+		o.Desc = true
+	default:
+		return pgerror.NotSupported("ORDER BY USING").At(o.Position())
 	}
 	return nil
 }

@@ -23,6 +23,8 @@ type selectSeries struct {
 	steps []*seriesStep
 	// behind says that they come after the groups and the window functions.
 	behind bool
+	// ofDistinct says that they come after DISTINCT ON, too.
+	ofDistinct bool
 }
 
 // seriesStep are functions whose rows go side by side. One that has others among its arguments is in the step
@@ -121,7 +123,11 @@ func (sel *selection) placeSeries(s *ast.Select, grouped bool) error {
 		sel.series = nil
 		return nil
 	case len(sel.on) > 0 && len(s.OrderBy) > 0 && !slices.ContainsFunc(sel.order, func(k sortKey) bool { return series.in(k.expr(sel)) }):
-		return pgerror.NotSupported("a set-returning function in the select list of a query with DISTINCT ON").At(s.Position())
+		if slices.ContainsFunc(sel.groups, series.in) {
+			return pgerror.NotSupported("a set-returning function in GROUP BY of a query with DISTINCT ON").At(s.Position())
+		}
+		series.behind, series.ofDistinct = true, true
+		return nil
 	case !slices.ContainsFunc(sel.groups, series.in):
 		series.behind = grouped || len(sel.windows.calls) > 0
 		return nil
@@ -155,6 +161,12 @@ func (sel *selection) withSeries(q *logical.Select) *logical.Select {
 		return sel.behindWindows(out)
 	}
 	inner, outer := halves(q)
+	if sel.series.ofDistinct {
+		inner.Distinct, inner.On, outer.Distinct, outer.On = true, q.On, false, nil
+		for _, k := range sel.order {
+			inner.Order = append(inner.Order, logical.SortKey{Column: -1, Expr: k.expr(sel), Descending: k.descending, NullsFirst: k.nullsFirst})
+		}
+	}
 	s := splitting{sel: sel, inner: inner, columns: map[int]int{}, end: seriesBase}
 	s.each(outer, s.gather)
 	_ = sel.series.each(func(x *expr.Expr) error {

@@ -132,6 +132,9 @@ func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 		if len(args) == 2 {
 			return one(subscripts(call, args[0], args[1]))
 		}
+		if len(args) == 3 {
+			return one(subscriptsEitherWay(call, args[0], args[1], args[2]))
+		}
 	case "pg_partition_ancestors": // no table is partitioned
 		return noElements(datum.RegClass), nil
 	case "pg_partition_tree":
@@ -227,6 +230,30 @@ func subscripts(call *ast.Call, array, dimension expr.Expr) (*plan.Series, error
 		}
 	}
 	return generateSeries(call, ends)
+}
+
+// subscriptsEitherWay is subscripts, from the last one where reverse is true.
+func subscriptsEitherWay(call *ast.Call, array, dimension, reverse expr.Expr) (*plan.Series, error) {
+	s, err := subscripts(call, array, dimension)
+	if err != nil {
+		return nil, err
+	}
+	if !expr.CanCoerce(reverse.Type(), datum.Bool, expr.Implicit) {
+		return nil, noFunction(call.Name, call, []expr.Expr{array, dimension, reverse})
+	}
+	if reverse, err = expr.Coerce(reverse, datum.Bool, expr.Implicit); err != nil {
+		return nil, At(err, call)
+	}
+	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int4) }
+	up, down := []expr.Expr{s.Args[0], s.Args[1], number(1)}, []expr.Expr{s.Args[1], s.Args[0], number(-1)}
+	s.Args = make([]expr.Expr, len(up))
+	for i := range up {
+		ways := []expr.When{{Cond: expr.NewBool(true), Then: down[i]}, {Cond: expr.NewBool(false), Then: up[i]}}
+		if s.Args[i], err = expr.NewCase(reverse, ways, nil); err != nil {
+			return nil, At(err, call)
+		}
+	}
+	return s, nil
 }
 
 // generateSeries chooses between integers, numerics and times by PostgreSQL's

@@ -250,8 +250,8 @@ func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error 
 	}
 	key = append(key, 0xff)
 	for _, o := range w.OrderBy {
-		if o.Using.Name != "" {
-			return pgerror.NotSupported("ORDER BY USING").At(o.Position())
+		if err := direction(&o); err != nil {
+			return err
 		}
 		x, err := one(o.Expr)
 		if err != nil {

@@ -141,7 +141,7 @@ func (s *skeleton) tableFactor() (joined bool, err error) {
 		return false, s.rowsFrom(position, lateral)
 	case s.atWord("xmltable"):
 		return false, s.unsupported(position, "XMLTABLE")
-	case s.atFunction(), s.atValueWord():
+	case s.atFunction(), s.atValueWord(), s.atWord("cast"):
 		return false, s.tableFunction(position, lateral)
 	case lateral:
 		return false, s.syntaxError()

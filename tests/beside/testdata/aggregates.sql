@@ -66,3 +66,4 @@ DROP TABLE s;
 SELECT count(DISTINCT x) FROM (VALUES ('{"a":1.0}'::jsonb), ('{"a":1}'), ('[1.00]'), ('[1]'), (NULL), (NULL)) v(x);
 SELECT count(DISTINCT i), count(DISTINCT f), count(DISTINCT n), count(DISTINCT a) FROM (VALUES (interval '1 day', float8 '0', 1.0, array[1.0]), ('24 hours', '-0', 1.00, array[1]), ('1 day', 'NaN', 'NaN', array[2]), ('1 day', 'NaN', 'NaN', '{}')) v(i, f, n, a);
 SELECT array_agg(DISTINCT x), string_agg(DISTINCT x::text, ',') FROM (VALUES (3), (1), (NULL), (3), (NULL), (2)) v(x);
+SELECT array_agg(g ORDER BY g / 2 USING <, g USING >) FROM generate_series(1, 4) g;

@@ -34,3 +34,4 @@ DEALLOCATE side;
 CREATE VIEW rows_from_view AS SELECT * FROM ROWS FROM (generate_series(1, 2), generate_series(1, 3)) x (a, b);
 SELECT * FROM rows_from_view;
 DROP VIEW rows_from_view;
+SELECT * FROM CAST(1 AS text) c, CAST('2' AS int);

@@ -47,3 +47,7 @@ drop table lists, ins;
 create view of_series as select generate_series(1, 2) as g, 3 as three;
 insert into of_series(three) values (4);
 drop view of_series;
+-- They come behind DISTINCT ON, unless it sorts by them.
+SELECT DISTINCT ON (k) k, unnest(a) FROM (VALUES (1, 1, '{a,b}'::text[]), (1, 2, '{d,c}'), (2, 3, '{e}'), (3, 4, '{}')) v (k, n, a) ORDER BY k DESC, n DESC;
+SELECT DISTINCT ON (k) k, rank() OVER (ORDER BY n), generate_series(1, count(*)) FROM (VALUES (1, 1), (1, 2), (1, 2), (2, 3)) v (k, n) GROUP BY k, n ORDER BY 1, n DESC LIMIT 2;
+SELECT generate_subscripts('[2:4]={a,b,c}'::text[], 1, r) FROM (VALUES (true), (false), (NULL)) v (r);

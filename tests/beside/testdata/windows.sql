@@ -73,3 +73,4 @@ SELECT id, sum(n) OVER (PARTITION BY id) FROM w GROUP BY g;
 SELECT sum(n) OVER () FROM w FOR UPDATE;
 UPDATE w SET n = row_number() OVER ();
 DROP TABLE w;
+SELECT g, rank() OVER (ORDER BY g / 2 USING >) FROM generate_series(1, 4) g ORDER BY 1;
