@@ -176,11 +176,15 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 // for each few transactions would take a tenth of their time.
 const garbagePercent = 200
 
+// programBytes is what the process holds beside the heap and the stores' caches: its code, and what the allocator of
+// the caches loses.
+const programBytes = 64 << 20
+
 // limitHeap has the garbage collector work seldom, and harder near limits.memory. GOGC and a smaller GOMEMLIMIT
 // stand.
 func limitHeap(cfg *configs.Config) {
 	limit := server.MemoryLimit(cfg)
-	limit = max(limit-server.StoreBytes(cfg), limit/2)
+	limit = max(limit-server.StoreBytes(cfg)-programBytes, limit/2)
 	if limit < debug.SetMemoryLimit(-1) {
 		debug.SetMemoryLimit(limit)
 	}
