@@ -53,10 +53,10 @@ type normalizer struct {
 	options bool
 }
 
-// read returns the next token. What cannot be read ends the text.
+// read returns the next token. A semicolon ends the text, and so does what cannot be read.
 func (n *normalizer) read() token {
 	t, err := n.lexer.next()
-	if err != nil {
+	if err != nil || t.symbol(";") {
 		return token{}
 	}
 	return t

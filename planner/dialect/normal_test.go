@@ -31,7 +31,7 @@ func TestNumbersOfStatements(t *testing.T) {
 	seen := make(map[int64]string)
 	for _, same := range [][]string{
 		{"SELECT a FROM t WHERE id = 1", `select  "a" from T /* x */ where id=-2`, "SELECT a FROM t WHERE id = $1"},
-		{"SELECT a FROM t WHERE id = 1 ORDER BY 1"},
+		{"SELECT a FROM t WHERE id = 1 ORDER BY 1", "SELECT a FROM t WHERE id = 2 ORDER BY 1;"},
 		{"SELECT a FROM t WHERE id = 1 ORDER BY 2"},
 		{"SELECT a b FROM t"},
 		{"SELECT ab FROM t"},
