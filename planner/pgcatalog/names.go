@@ -224,6 +224,11 @@ func (s *Source) find(parts []string) *class {
 			}
 			id = schema.ID
 		}
+		if x := s.Extension(catalog.StatementsExtension); x != nil && x.Schema == id && strings.HasPrefix(name, x.Name) {
+			if c := s.classNamed(catalog.Name{Schema: catalog.CatalogSchema, Name: name}); c != nil {
+				return c
+			}
+		}
 		return s.classNamed(catalog.Name{Schema: id, Name: name})
 	}
 	for _, schema := range s.Path {

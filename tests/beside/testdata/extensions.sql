@@ -39,6 +39,7 @@ SELECT attname, atttypid FROM pg_attribute WHERE attrelid = 'pg_stat_statements'
 SELECT attname, atttypid FROM pg_attribute WHERE attrelid = 'pg_stat_statements_info'::regclass ORDER BY attnum;
 SELECT * FROM public.pg_stat_statements WHERE false;
 SELECT * FROM public.pg_stat_statements(showtext := false) WHERE false;
+SELECT to_regclass('public.pg_stat_statements');
 DROP EXTENSION pg_stat_statements;
 SELECT * FROM public.pg_stat_statements WHERE false;
 DROP EXTENSION pgcrypto, pg_trgm;
