@@ -24,6 +24,11 @@ func TestPlanningIsBounded(t *testing.T) {
 		again += fmt.Sprintf(", w%d as not materialized (select a.id from w%d a, w%d b where a.id = b.id)", i+1, i, i)
 	}
 	again += " select 1 from w60"
+	outer := "select (with w0 as (select t.id)"
+	for i := range 60 {
+		outer += fmt.Sprintf(", w%d as (select (table w%d) + (table w%d))", i+1, i, i)
+	}
+	outer += " table w60) from t"
 	equal := "select 1 from t a, t b where true" + strings.Repeat(" and a.n = b.n", 5000)
 	for i := range 5000 {
 		equal += fmt.Sprintf(" and a.n < %d", i)
@@ -40,6 +45,7 @@ func TestPlanningIsBounded(t *testing.T) {
 		"expressions of nested queries":  {doubled, ""},
 		"conditions on equal columns":    {equal, ""},
 		"queries that are planned again": {again, "54001"},
+		"queries that are bound again":   {outer, "54001"},
 		"columns of many stars":          {stars, "54001"},
 		"groups of many sets":            {groups, "54001"},
 	} {

@@ -155,6 +155,12 @@ func (b *Binder) step() error {
 	if err := b.askForGrowth(); err != nil {
 		return err
 	}
+	if b.bindsAgain {
+		if b.boundAgain++; b.boundAgain > maxBoundAgain {
+			return pgerror.New("54001", "statement is too complex").
+				WithHint("A query of WITH that refers to an outer query is planned anew for each subquery that names it.")
+		}
+	}
 	return b.Interrupted()
 }
 
