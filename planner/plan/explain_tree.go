@@ -346,7 +346,6 @@ func (x *explainer) scan(s *Scan) *node {
 	for i := range p.Joins {
 		n = x.joinedThere(n, s.Joined[i], &p.Joins[i])
 	}
-	n.stage = s
 	x.estimated(n, s)
 	if len(p.GroupBy)+len(p.Aggregates) > 0 {
 		n = over("Aggregate", nil, n).works(n.rows, true)
@@ -367,9 +366,7 @@ func (x *explainer) scan(s *Scan) *node {
 	if s.Limit != nil && (!s.Access.Single() || s.Joined != nil) {
 		n = over("Limit", nil, n)
 	}
-	if n.inputs != nil {
-		n.stage = s // what was measured are the rows that come out of the partitions
-	}
+	n.stage = s // what was measured are the rows that come out of the partitions
 	if s.Access.Keys() || s.Access.SinglePartition() {
 		return n
 	}
@@ -379,7 +376,6 @@ func (x *explainer) scan(s *Scan) *node {
 	} else {
 		n = over("Gather", s, n)
 	}
-	n.inputs[0].stage = nil
 	return n
 }
 
