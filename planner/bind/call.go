@@ -52,6 +52,9 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if err := plainCall(e); err != nil {
 		return nil, err
 	}
+	if populates(e) {
+		return b.populate(e, p)
+	}
 	if t, ok := typeCalled(e); ok {
 		return b.castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
 	}

@@ -38,7 +38,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	r, first, at := &relation{name: name}, b.optimizer.Columns(rows.Width()), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
-		if call, ok := fn.Call.(*ast.Call); ok && call.Name == "unnest" && len(series) == 1 && (series[0].Type.Is(datum.Record) || fn.ColumnDefs != nil) {
+		if returnsRows(fn, series) {
 			columns, err := b.rowColumns(fn, expr.NewColumn(first+at, series[0].Type, name))
 			if err != nil {
 				return nil, err
@@ -78,7 +78,17 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	return f.add(r, &logical.Rows{Base: first, Stage: sideBySide(rows), Outer: l.known.Outer}), nil
 }
 
-// rowColumns are the columns of unnest of an array of rows: their fields, which a column definition list may name.
+// returnsRows reports whether the values of a function are rows, or have to be.
+func returnsRows(fn *ast.TableFunc, series []*plan.Series) bool {
+	call, ok := fn.Call.(*ast.Call)
+	if !ok || len(series) != 1 {
+		return false
+	}
+	rows := series[0].Type.Is(datum.Record)
+	return call.Name == "unnest" && (rows || fn.ColumnDefs != nil) || populates(call) && rows
+}
+
+// rowColumns are the columns of such a function: the fields, which a column definition list may name.
 func (b *Binder) rowColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
 	known := b.rowTypes.fields(row.Typ)
 	if fn.ColumnDefs != nil {

@@ -100,7 +100,7 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]recordField, error) {
 		if _, err = b.TypeName(row.Type); err != nil {
 			return nil, err
 		}
-		return nil, pgerror.New(pgerror.DatatypeMismatch, "first argument of %s must be a row type", call.Name).At(call.Position())
+		return nil, errNoRow(call)
 	}
 	b.Use(t.Table)
 	for i := range t.Table.Columns {

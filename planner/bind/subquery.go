@@ -100,10 +100,13 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 // anyQuery binds left op ANY|ALL (SELECT ...); IN is = ANY.
 func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *Clause) (expr.Expr, error) {
 	list := []ast.Expr{left}
+	var values []expr.Expr
+	var err error
 	if row, ok := left.(*ast.Row); ok {
-		list = row.Args
+		values, list, err = b.fieldList(row.Args, p)
+	} else {
+		values, err = b.exprs(list, p)
 	}
-	values, err := b.exprs(list, p)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +178,7 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []
 
 // compareQuery binds (a, b) op (SELECT ...): the value of a query that compares.
 func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *Clause) (expr.Expr, error) {
-	values, err := b.exprs(row.Args, p)
+	values, list, err := b.fieldList(row.Args, p)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +186,7 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 	if err != nil {
 		return nil, err
 	}
-	test, operands, err := b.compareColumns(e.Op.Name, values, &q, row.Args, e)
+	test, operands, err := b.compareColumns(e.Op.Name, values, &q, list, e)
 	if err != nil {
 		return nil, err
 	}

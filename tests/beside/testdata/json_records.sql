@@ -71,3 +71,15 @@ select * from jsonb_to_recordset('[{"a": "1 2", "b": "1:02:03.46", "c": 1.25}, {
 select * from json_to_record('{"a": "1"}') x (a bit(3));
 select * from json_to_record('{"a": "1010"}') x (a varbit(3));
 select * from json_to_record('{"a": 100}') x (a numeric(2, 1));
+
+-- As a value, and over a row that has values.
+CREATE TABLE patched (id int PRIMARY KEY, name varchar(5), tags text[], more jsonb);
+INSERT INTO patched VALUES (1, 'a', '{x}', '{"k": 1}'), (2, 'b', NULL, NULL);
+SELECT (jsonb_populate_record(NULL::patched, '{"id": 3, "tags": ["p"], "other": 1}')).*;
+SELECT json_populate_record(NULL::patched, '{"name": "n"}'), json_populate_record(NULL::patched, NULL) IS NULL, (json_populate_record(NULL::patched, '{"id": 4}')).id + 1;
+SELECT jsonb_populate_record(p, '{"name": null, "more": [1]}'), jsonb_populate_record(p, NULL), jsonb_populate_record(p, (SELECT jsonb_build_object('id', max(id)) FROM patched WHERE id <> p.id)) FROM patched p ORDER BY id;
+SELECT r.* FROM patched p, json_populate_record(p, '{"tags": "{y,z}"}') r ORDER BY 1;
+UPDATE patched p SET (name, tags) = (SELECT name, tags FROM jsonb_populate_record(p, '{"name": "c"}')) WHERE id = 1 RETURNING *;
+SELECT jsonb_populate_record(p, '{"name": "too long"}') FROM patched p;
+SELECT jsonb_populate_record(p, '[]') FROM patched p;
+DROP TABLE patched;

@@ -15,4 +15,5 @@ SELECT array_agg(d ORDER BY id) = ARRAY(SELECT d FROM dept d ORDER BY id), array
 SELECT array_agg((id, name) ORDER BY id) FROM dept UNION ALL SELECT array_agg((pay, tags[1]) ORDER BY id) FROM emp;
 WITH RECURSIVE r (n, path) AS (SELECT 1, array_agg(d ORDER BY id) FROM dept d UNION ALL SELECT n + 1, path[2:] FROM r WHERE n < 3) SELECT * FROM r;
 WITH RECURSIVE r (n, path) AS (SELECT 1, array_agg((id, 0) ORDER BY id) FROM dept UNION ALL SELECT n + 1, path || (n, n) FROM r WHERE n < 3) SELECT * FROM r;
+SELECT id, ROW(d.*) IN (SELECT * FROM dept WHERE id < 4), (d.*, 1) >= (SELECT *, 1 FROM dept WHERE id = 2) FROM dept d ORDER BY 1;
 DROP TABLE dept, emp;

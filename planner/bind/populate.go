@@ -1,0 +1,130 @@
+package bind
+
+import (
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// populates reports whether a call is json_populate_record(row, object), or that of jsonb.
+func populates(call *ast.Call) bool {
+	return len(call.Args) == 2 && (call.Name == "json_populate_record" || call.Name == "jsonb_populate_record")
+}
+
+// populate binds such a call as a value: the row, with what the object has in place of its fields.
+func (b *Binder) populate(call *ast.Call, p *Clause) (expr.Expr, error) {
+	base, fields, err := b.populatedRow(call, p)
+	if err != nil {
+		return nil, err
+	}
+	object, err := b.Expr(call.Args[1], p)
+	if err != nil {
+		return nil, err
+	}
+	t := datum.JSON
+	if call.Name == "jsonb_populate_record" {
+		t = datum.JSONB
+	}
+	if !expr.CanCoerce(object.Type(), t, expr.Implicit) {
+		return nil, noFunction(call.Name, call, []expr.Expr{base, object})
+	}
+	if object, err = expr.Coerce(object, t, expr.Implicit); err != nil {
+		return nil, At(err, call.Args[1])
+	}
+	record, err := expr.NewFunction("json_record", object)
+	if err != nil {
+		return nil, At(err, call)
+	}
+	for _, x := range []expr.Expr{base, object} {
+		if err := b.copies(x, 2*len(fields), call); err != nil {
+			return nil, err
+		}
+	}
+	names, values := make([]string, len(fields)), make([]expr.Expr, len(fields))
+	for i := range fields {
+		names[i] = fields[i].name
+		if values[i], err = fields[i].over(base, i, record); err != nil {
+			return nil, At(err, call)
+		}
+	}
+	row, err := b.newRow(names, values, call)
+	if err != nil {
+		return nil, err
+	}
+	if base.Type() == datum.Unknown {
+		base = expr.NewConst(datum.Null, row.Type())
+	}
+	row, err = ifNull(object, base, row)
+	return row, At(err, call)
+}
+
+// populatedRow binds the first argument, and finds its fields. NULL::table is a NULL of unknown type.
+func (b *Binder) populatedRow(call *ast.Call, p *Clause) (base expr.Expr, fields []recordField, err error) {
+	if populated(call) != nil {
+		fields, err = b.recordFields(&ast.TableFunc{Call: call})
+		return expr.NewNull(), fields, err
+	}
+	if base, err = b.Expr(call.Args[0], p); err != nil {
+		return nil, nil, err
+	}
+	row := b.rowTypes.fields(base.Type())
+	switch {
+	case !base.Type().Is(datum.Record):
+		return nil, nil, errNoRow(call)
+	case row == nil:
+		return nil, nil, noFields(base.Type()).At(call.Position())
+	}
+	for i, name := range row.Names {
+		fields = append(fields, recordField{name: name, typ: row.Types[i], at: call})
+	}
+	return base, fields, nil
+}
+
+func errNoRow(call *ast.Call) error {
+	return pgerror.New(pgerror.DatatypeMismatch, "first argument of %s must be a row type", call.Name).At(call.Position())
+}
+
+// over is the field of a record where that has one of the name, and else field i of base.
+func (f *recordField) over(base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
+	c, err := f.of(record)
+	if err != nil || base.Type() == datum.Unknown {
+		return c.x, err
+	}
+	given, err := expr.NewOperator("->", record, expr.NewConst(datum.NewText(f.name), datum.Text))
+	if err != nil {
+		return nil, err
+	}
+	old, err := expr.NewField(base, i, f.name, f.typ)
+	if err != nil {
+		return nil, err
+	}
+	return ifNull(given, old, c.x)
+}
+
+// ifNull is CASE WHEN x IS NULL THEN then ELSE otherwise END.
+func ifNull(x, then, otherwise expr.Expr) (expr.Expr, error) {
+	null, err := expr.NewIsNull(x, false)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewCase(nil, []expr.When{{Cond: null, Then: then}}, otherwise)
+}
+
+// copies prepares an argument of a call for standing in so many places: it must have the same value in all, and
+// counts for each.
+func (b *Binder) copies(x expr.Expr, places int, call *ast.Call) error {
+	if expr.VolatilityOf(x) == expr.Volatile {
+		return pgerror.NotSupported("a volatile argument of %s", call.Name).At(call.Position())
+	}
+	b.repeats(x)
+	before := b.nodes
+	expr.Walk(x, func(expr.Expr) bool {
+		b.nodes += places
+		return b.nodes <= expr.MaxNodes
+	})
+	if err := b.step(); err != nil {
+		return err
+	}
+	return b.constant(int64(b.nodes-before) * nodeBytes)
+}
