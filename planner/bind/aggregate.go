@@ -25,7 +25,7 @@ type aggregation struct {
 // aggregate binds a call of an aggregate: what stands for it is a column.
 func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 	inner := &Clause{Name: p.Name, Scope: p.Scope, inside: true, aggregates: p.aggregates}
-	known, again := p.Scope.captured(), b.boundAgain // what a query of WITH knows of outer rows is no argument
+	known, again := p.Scope.captured(), b.copiesOfWith // what a query of WITH knows of outer rows is no argument
 	args, err := b.exprs(e.Args, inner)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 		}
 		inputs = append(inputs, filter)
 	}
-	if out := p.Scope.outer(); out != nil && b.boundAgain == again && ofOuterRows(inputs) {
+	if out := p.Scope.outer(); out != nil && b.copiesOfWith == again && ofOuterRows(inputs) {
 		p.Scope.forget(known)
 		x, err := b.aggregate(e, p.Scope.level.outer)
 		if err != nil {

@@ -197,9 +197,10 @@ type Binder struct {
 	merging  bool       // the statement is MERGE
 	with     *withScope // the queries of WITH that names can mean here; nil: none
 	steps    int        // references to what differs in each step of a recursive query
-	// bindsAgain is set within bindAgain, and boundAgain counts the expressions that were bound there.
-	bindsAgain bool
-	boundAgain int
+	// bindsAgain is set within bindAgain, copiesOfWith counts its calls, and boundAgain the expressions that it has bound.
+	copiesOfWith int
+	bindsAgain   bool
+	boundAgain   int
 	// unrecursive is the part of a query that is being bound, where a recursive one cannot refer to itself; "": none.
 	unrecursive string
 	queries     []planned

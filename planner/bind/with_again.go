@@ -17,6 +17,7 @@ func (b *Binder) bindAgain(q *withQuery, f *source) (*withQuery, error) {
 	}
 	defer func(was bool) { b.bindsAgain = was }(b.bindsAgain)
 	b.bindsAgain = true
+	b.copiesOfWith++
 	scope := *q.scope
 	copied := newWithQuery(q.clause, &scope, q.place, f.beside())
 	scope.again = copied
