@@ -32,16 +32,16 @@ type Execution struct {
 	run      operator.Runtime
 	rows     operator.Rows // nil where the statement returns none
 	affected int64
-	given    int64 // rows given out in all
-	ended    bool
+	given    int64  // rows given out in all
 	facts    *facts // own, or those of the execution that it is a step of
 	own      facts
 	point    keyRows
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
-	depth    int         // of the foreign keys that have led to it
+	depth    int32       // of the foreign keys that have led to it
 	refills  bool        // it is a part of a schema change (see refill)
-	outdated bool        // a row that it has judged has changed since its snapshot (plan.Lock)
+	ended    bool
+	outdated bool // a row that it has judged has changed since its snapshot (plan.Lock)
 
 	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH
 }
