@@ -147,10 +147,6 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	return nil, b.refused(e)
 }
 
-// nodeBytes is about what an expression takes in a plan. Those that have no words of their own in the statement's text
-// count as constants do, by which plans are bounded.
-const nodeBytes = 128
-
 // step counts the expressions that are bound. A statement of more than expr.MaxNodes could not be sent to a partition.
 func (b *Binder) step() error {
 	if b.nodes++; b.nodes > expr.MaxNodes {
@@ -160,7 +156,7 @@ func (b *Binder) step() error {
 		return err
 	}
 	if b.bindsAgain {
-		b.constants += nodeBytes
+		b.grow(2 * nodeBytes) // bound, and planned
 		if b.boundAgain++; b.boundAgain > maxBoundAgain {
 			return pgerror.New("54001", "statement is too complex").
 				WithHint("A query of WITH that refers to an outer query is planned anew for each subquery that names it.")

@@ -44,7 +44,7 @@ func (b *Binder) populate(call *ast.Call, p *Clause) (expr.Expr, error) {
 	names, values := make([]string, len(fields)), make([]expr.Expr, len(fields))
 	for i := range fields {
 		names[i] = fields[i].name
-		if values[i], err = fields[i].over(base, i, record); err != nil {
+		if values[i], err = fields[i].over(b, base, i, record); err != nil {
 			return nil, At(err, call)
 		}
 	}
@@ -86,8 +86,8 @@ func errNoRow(call *ast.Call) error {
 }
 
 // over is the field of a record where that has one of the name, and else field i of base.
-func (f *recordField) over(base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
-	c, err := f.of(record)
+func (f *recordField) over(b *Binder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
+	c, err := f.of(b, record)
 	if err != nil || base.Type() == datum.Unknown {
 		return c.x, err
 	}
@@ -126,5 +126,5 @@ func (b *Binder) copies(x expr.Expr, places int, call *ast.Call) error {
 	if err := b.step(); err != nil {
 		return err
 	}
-	return b.constant(int64(b.nodes-before) * nodeBytes)
+	return b.growByNodes(2 * (b.nodes - before)) // bound, and planned
 }
