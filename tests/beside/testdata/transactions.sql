@@ -257,7 +257,7 @@ LOCK TABLE account IN NO MODE;
 create table drawn (id int primary key);
 insert into drawn select generate_series(1, 2000);
 begin isolation level read committed;
-delete from drawn where random() * id < 0.5 * id and id >= (select min(id) from drawn); select;
+do $$ begin delete from drawn where random() * id < 0.5 * id and id >= (select min(id) from drawn); end $$;
 select count(*) between 800 and 1200 from drawn;
 commit;
 drop table drawn;
