@@ -14,6 +14,8 @@ import (
 const (
 	// unknownRows is what a relation is taken to have of which nothing is known.
 	unknownRows = 1000
+	// unknownValues is how many different values a column, or an expression, is taken to have of which nothing is known.
+	unknownValues = 200
 	// leastRows is what a table is taken to have at least: a plan is used again when it has grown.
 	leastRows = 10_000
 	// lookUpCost is how many rows of a scan an object costs that is asked for by its key.
@@ -255,8 +257,7 @@ func (j *joining) equality(c condition) (e equality, ok bool) {
 	return equality{l, r, []int{lc}, []int{rc}}, true
 }
 
-// values is about how many different values some columns of a relation have together. As long as nothing is known of
-// them they are taken to be a key of what its conditions leave.
+// values is about how many different values some columns of a relation have together.
 func (j *joining) values(l *leaf, columns []int) float64 {
 	t, ok := l.rel.(*logical.Table)
 	if q, sub := l.rel.(*logical.Subquery); sub && q.Query.Grouped {
@@ -270,13 +271,12 @@ func (j *joining) values(l *leaf, columns []int) float64 {
 		return rows
 	}
 	s := j.planner.statistics(t.Table)
-	if s == nil {
-		return 1
-	}
 	values := 1.0
 	for _, c := range columns {
-		if c >= 0 {
+		if s != nil && c >= 0 {
 			values *= max(s.Columns[c].Distinct, 1)
+		} else {
+			values *= unknownValues
 		}
 	}
 	return min(values, rows)

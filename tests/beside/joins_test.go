@@ -49,3 +49,14 @@ func TestJoinMethods(t *testing.T) {
 		}
 	}
 }
+
+// TestJoinsWithoutStatistics holds that tables of which nothing is known are joined by their conditions, not each row with each.
+func TestJoinsWithoutStatistics(t *testing.T) {
+	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	rowsOf(t, conn, "CREATE TABLE a (id int PRIMARY KEY, k int); CREATE TABLE b (id int PRIMARY KEY, k int, m int); CREATE TABLE c (id int PRIMARY KEY, m int)")
+	for _, from := range []string{"a JOIN b USING (k) JOIN c USING (m)", "a, c, b WHERE a.k = b.k AND b.m + 1 = c.m + 2"} {
+		if plan := rowsOf(t, conn, "EXPLAIN SELECT count(*) FROM "+from); strings.Count(plan, "Hash Join") != 2 {
+			t.Errorf("%s:\n%s", from, plan)
+		}
+	}
+}
