@@ -3,9 +3,11 @@ package planner
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // holdCursors has cursors WITH HOLD outlive the transaction that is about to be committed: what they have not read
@@ -55,3 +57,50 @@ func (p *portal) finish(ctx context.Context) error {
 	r.result, r.peeked, r.joined = rest, false, false
 	return nil
 }
+
+// outrunWrites is called before a statement that changes something. Portals show the rows that their transaction saw when they
+// began, but some have not begun all their reads with their first row: where the statement may change what these find, the
+// rest of its rows is read now.
+func (s *Session) outrunWrites(ctx context.Context, writes *plan.Plan) error {
+	for _, p := range s.portals {
+		r := &p.run
+		if p == s.active || p.done || !r.given || r.result == nil || r.plan == nil || !r.plan.ReadsLate() {
+			continue
+		}
+		if _, read := r.result.(*gathered); read || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
+			continue
+		}
+		if r.row = operator.Clone(r.row); r.at != nil { // they are the stream's
+			r.at = operator.Clone(r.at)
+		}
+		rows, err := r.execution.Gather(ctx, unclosed{r.result})
+		if err != nil {
+			p.run.close()
+			p.done, p.scroll, r.at = true, nil, nil
+			return s.clientError(ctx, err) // not for the statement to start over
+		}
+		r.result = &gathered{result: r.result, rows: rows}
+	}
+	return nil
+}
+
+// gathered is a result whose rows were read ahead.
+type gathered struct {
+	result
+	rows operator.Rows
+}
+
+// Next gives out the next row.
+func (g *gathered) Next(ctx context.Context) ([]datum.Datum, bool, error) { return g.rows.Next(ctx) }
+
+// Close drops the rows, and ends the execution.
+func (g *gathered) Close() {
+	g.rows.Close()
+	g.result.Close()
+}
+
+// unclosed is a result that stays open behind its rows.
+type unclosed struct{ result }
+
+// Close does nothing.
+func (unclosed) Close() {}

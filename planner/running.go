@@ -145,6 +145,11 @@ func (r *running) startOnce(ctx context.Context) error {
 			return err
 		}
 	}
+	if !p.Reads {
+		if err := s.outrunWrites(ctx, p); err != nil {
+			return err
+		}
+	}
 	x, joined, err := s.execute(ctx, p, params, settings)
 	s.audit(r.st, p, err)
 	if r.joined = joined; r.joined {

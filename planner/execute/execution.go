@@ -445,6 +445,12 @@ func (e *Execution) Tag(rows int64) string {
 	return e.plan.Tag
 }
 
+// Gather reads rows that come from the execution to their end, and keeps them, on disk beyond work_mem. What it returns is closed
+// before the execution is.
+func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Rows, error) {
+	return e.run.Gather(ctx, rows)
+}
+
 // Changed reports whether the statement has changed something.
 func (e *Execution) Changed() bool {
 	switch e.plan.Root.(type) {

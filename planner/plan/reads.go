@@ -1,5 +1,11 @@
 package plan
 
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+)
+
 // ScanOf is the first Scan that a stage reads from; false where it reads no table.
 func ScanOf(s Stage) (*Scan, bool) {
 	for s != nil {
@@ -104,6 +110,16 @@ func (p *Plan) ReadsSeveral() bool {
 	return scans > 1 || p.Changes()
 }
 
+// ReadsLate reports whether a query may begin to read something after it has given its first row.
+func (p *Plan) ReadsLate() bool {
+	q, ok := p.Root.(*Query)
+	if !ok {
+		return false
+	}
+	scan, reads := ScanOf(q.Stage)
+	return !p.simple(q.Stage) || reads && (scan.Access.Keys() || scan.Access.Entries != nil) && !scan.Access.Single()
+}
+
 // Changes reports whether there are statements of WITH that change data.
 func (p *Plan) Changes() bool {
 	if x, ok := p.Root.(*Explain); ok && !x.Analyze {
@@ -115,6 +131,15 @@ func (p *Plan) Changes() bool {
 		}
 	}
 	return false
+}
+
+// MayChange reports whether a statement that changes something may change rows of a table: it names it, or a foreign key may
+// lead there.
+func (p *Plan) MayChange(t *catalog.Table) bool {
+	if slices.ContainsFunc(p.Tables, func(named *catalog.Table) bool { return named.ID == t.ID }) {
+		return true
+	}
+	return slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return max(k.OnDelete, k.OnUpdate) >= catalog.Cascade })
 }
 
 // ReadsAndWrites reports whether a statement changes or locks something by what it reads beside
