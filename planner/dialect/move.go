@@ -42,7 +42,7 @@ func (p *parser) move() (ast.Statement, error) {
 		if m.Group {
 			what = "all groups"
 		}
-		return nil, pgerror.As(p.syntaxErrorAt(to)).WithHint("MOVE of %s needs WHERE true.", what)
+		return nil, pgerror.As(p.syntaxErrorAt(to)).WithHint("WHERE comes before TO PARTITION. MOVE of %s needs WHERE true.", what)
 	}
 	if m.Partition, err = p.expr(); err != nil {
 		return nil, err
