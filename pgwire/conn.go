@@ -81,7 +81,7 @@ func (f flushingReader) Read(p []byte) (int, error) {
 	}
 	n, err := f.c.net.Read(p)
 	if socket.Waited(f.c.socket) {
-		f.c.r.turn = turns.Turn{}
+		f.c.r.turn, f.c.r.free = turns.Turn{}, freeMessages
 	} else {
 		f.c.r.takeTurn()
 	}

@@ -44,6 +44,7 @@ type reader struct {
 	turns  *turns.Turns
 	turn   turns.Turn // of the messages that are served without waiting for the client
 	served time.Time  // when the last of them came
+	free   int        // messages that are read before the next turn is asked for
 }
 
 // decoded is the last message of each kind.
@@ -75,6 +76,10 @@ func (r *reader) drop() {
 	}
 }
 
+// freeMessages are those of one statement, from Parse to Sync. A client that was waited for sends so many without a turn: to look
+// at the clock for each takes a twentieth of a point read's time.
+const freeMessages = 5
+
 // takeTurn is called before a message that was not waited for. If the one before took longer than a turn it has waited, for
 // a disk or another node, or has taken turns itself: what comes behind it begins anew.
 func (r *reader) takeTurn() {
@@ -89,7 +94,9 @@ func (r *reader) takeTurn() {
 // *pgerror.Error (tell the client and close) or one of the connection.
 func (r *reader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	r.drop()
-	if r.r.Buffered() > 0 {
+	if r.free > 0 {
+		r.free--
+	} else if r.r.Buffered() > 0 {
 		r.takeTurn()
 	}
 	if _, err := io.ReadFull(r.r, r.head[:]); err != nil {
