@@ -13,8 +13,12 @@ const (
 	stepTime    = 25 * time.Millisecond
 	restFor     = 12
 	longestRest = 500 * time.Millisecond
-	leastRows   = 128
-	mostRows    = 1024
+	// A group that grows faster than it moves would never arrive: with each restHalfLife for which steps have followed each other,
+	// within longestGap, pauses become half as long.
+	restHalfLife = 20 * time.Minute
+	longestGap   = time.Minute
+	leastRows    = 128
+	mostRows     = 1024
 	// leastAtOnce rows take some milliseconds of each replica's time, and nobody has to wait for them.
 	leastAtOnce = 512
 )
@@ -27,6 +31,7 @@ type pace struct {
 	crowd crowd     // guarded by mu
 	rows  uint32    // guarded by mu: that the next step may take
 	until time.Time // guarded by mu: when all pauses so far are over
+	since time.Time // guarded by mu: from when on steps have followed each other
 }
 
 // next returns how many rows a step may take.
@@ -51,9 +56,13 @@ func (p *pace) took(step time.Duration, now time.Time) time.Duration {
 	if crowded == nil {
 		crowded = p.crowd.look
 	}
+	if now.Sub(p.until) >= longestGap {
+		p.since = now
+	}
 	if p.until.Before(now) {
 		p.until = now
 	}
-	p.until = p.until.Add(time.Duration(crowded() * float64(min(restFor*step, longestRest))))
+	rest := min(restFor*step, longestRest) >> (max(now.Sub(p.since), 0) / restHalfLife)
+	p.until = p.until.Add(time.Duration(crowded() * float64(rest)))
 	return p.until.Sub(now)
 }

@@ -41,6 +41,23 @@ func TestPaceGivesWay(t *testing.T) {
 	}
 }
 
+// TestPaceLosesPatience holds that pauses get shorter while a move does not end, and are as ever for the next one.
+func TestPaceLosesPatience(t *testing.T) {
+	const step = 10 * time.Millisecond
+	p := pace{crowded: func() float64 { return 1 }}
+	now := time.Now()
+	var rest time.Duration
+	for end := now.Add(2*restHalfLife + time.Minute); now.Before(end); now = now.Add(step + rest) {
+		rest = p.took(step, now)
+	}
+	if rest != restFor*step/4 {
+		t.Errorf("the pause is %v in the end", rest)
+	}
+	if rest := p.took(step, now.Add(2*longestGap)); rest != restFor*step {
+		t.Errorf("the pause of the next move is %v", rest)
+	}
+}
+
 // TestCrowdForgets holds that what counts is how long goroutines have waited lately.
 func TestCrowdForgets(t *testing.T) {
 	var c crowd
