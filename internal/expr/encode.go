@@ -83,16 +83,6 @@ func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
 	return e, nil
 }
 
-// DecodeFirst decodes the expression that b begins with, and returns the rest.
-func DecodeFirst(b []byte) (e Expr, rest []byte, err error) {
-	r := &reader{b: b}
-	e = r.expr(0)
-	if r.err != nil {
-		return nil, nil, r.err
-	}
-	return e, r.b, nil
-}
-
 func malformed() error { return pgerror.New(pgerror.DataCorrupted, "malformed expression") }
 
 // reader reads an encoding; after the first error it reads nothing.
