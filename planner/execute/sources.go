@@ -1,0 +1,132 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// OpenSource opens a stage that reads something: part of operator.Sources.
+func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
+	switch s := s.(type) {
+	case *plan.Scan:
+		return e.openScan(s)
+	case *plan.Colocated:
+		return e.openColocated(s)
+	case *plan.Virtual:
+		if s.Table.Kind == plan.CatalogRelation {
+			return &catalogRows{e: e, table: s.Table}, nil
+		}
+		return &virtualRows{e: e, table: s.Table}, nil
+	case *plan.Changed:
+		return &changedRows{e: e, root: s.Root}, nil
+	case *plan.PlacementHistory:
+		return e.openHistory(s)
+	case *plan.CopyInput:
+		if e.settings.Input != nil {
+			return e.settings.Input(), nil
+		}
+	}
+	return nil, internalError("cannot read %T", s)
+}
+
+// TableRows is part of operator.Sources.
+func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
+	if e.settings.TableRows == nil {
+		return 0, false
+	}
+	return e.settings.TableRows(ctx, t)
+}
+
+// openScan reads a table in the partitions.
+func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
+	objects, err := e.objects(s.Access, s.Lock != nil)
+	if err != nil {
+		return nil, err
+	}
+	e.facts.resolved(len(objects.IDs), len(objects.Spans))
+	e.x.traffic.Note(s.Table, &objects)
+	if e.traces() {
+		e.touch(s.Table, &objects, Touch{Kind: TouchRead})
+	}
+	from := e.snapshotOf(s.Table)
+	if from != nil || s.Joined != nil {
+		objects = e.inSnapshot(s.Table, objects)
+	}
+	first, err := s.Limit.Needed(&e.env)
+	if err != nil {
+		return nil, err
+	}
+	read := command.Read{
+		Table: s.Table.ID, Schema: s.Table.Version, Reverse: s.Reverse,
+		Program: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
+		ChunkBytes: e.x.cfg.ChunkBytes,
+	}
+	if s.Filters != nil && (e.tx == nil || from != nil) { // a transaction would keep them, and send them with its COMMIT
+		read.Context.Params = e.run.Filtered(s)
+	}
+	if e.tx == nil {
+		read.MaxStaleness = e.settings.MaxStaleness.Milliseconds()
+	}
+	if s.Lock != nil && len(objects.IDs)+len(objects.Spans) > 0 {
+		return e.openLocking(s, objects, read, first)
+	}
+	switch {
+	case len(objects.IDs) > 0:
+		r := &e.point
+		if r.x != nil { // two scans in one statement
+			r = &keyRows{}
+		}
+		r.begin(e.x, e.facts, e.tx, s.Table, objects.IDs)
+		r.read, r.width, r.held = read, s.Columns, &e.held
+		return r, nil
+	case len(objects.Spans) == 0:
+		return operator.None{}, nil
+	}
+	read.Spans, read.Lookup = objects.Spans, s.Access.Lookup.Resolve(&e.env)
+	order := s.Order
+	if !s.Program.KeyOrder {
+		order = nil
+	}
+	ranges := objects // so that a look-up by key does not pay for what scanHome keeps
+	scan, err := e.scanHome(s.Table, read, s.Columns, order, &ranges)
+	if err != nil {
+		return nil, err
+	}
+	scan.from(from)
+	if s.Joined == nil {
+		scan.short = &s.Short
+	}
+	if s.Order != nil && order == nil { // each partition's first rows, in no order
+		return e.run.Sort(scan, s.Order, first), nil
+	}
+	return scan, nil
+}
+
+// partitions are all partitions.
+func (e *Execution) partitions() ([]object.PartitionID, error) {
+	snap := e.x.deps.Catalog.Catalog()
+	if len(snap.Partitions) == 0 {
+		return nil, errNotFormed()
+	}
+	parts := make([]object.PartitionID, len(snap.Partitions))
+	for i := range parts {
+		parts[i] = snap.Partitions[i].ID
+	}
+	e.facts.takesPart(parts)
+	return parts, nil
+}
+
+// readable are the partitions that a scan reads: all, or those of the snapshot.
+func (e *Execution) readable(t *catalog.Table) ([]object.PartitionID, error) {
+	from := e.snapshotOf(t)
+	if from == nil {
+		return e.partitions()
+	}
+	e.facts.takesPart(from.parts)
+	return from.parts, nil
+}
