@@ -118,8 +118,12 @@ func (f *guardFile) Write(p []byte) (int, error) {
 // Sync syncs.
 func (f *guardFile) Sync() error { return f.g.check("sync", f.name, f.File.Sync()) }
 
-// SyncData syncs.
-func (f *guardFile) SyncData() error { return f.g.check("sync", f.name, f.File.SyncData()) }
+// SyncData syncs, when the goroutines that are ready have run. A thread that waits for the disk keeps its processor of
+// the Go runtime for milliseconds, and those that are queued there wait, too, as long as the other processors have work.
+func (f *guardFile) SyncData() error {
+	runtime.Gosched()
+	return f.g.check("sync", f.name, f.File.SyncData())
+}
 
 // SyncTo syncs a part.
 func (f *guardFile) SyncTo(length int64) (bool, error) {
