@@ -82,7 +82,7 @@ type Cache struct {
 	misses    atomic.Int64
 	redirects atomic.Int64
 	updates   atomic.Int64
-	heard     atomic.Int64 // when the oracle was last heard of, in Unix nanoseconds
+	heard     atomic.Int64 // when the oracle was last heard of, by steadyNow
 }
 
 // located is the oracle's answer for an id: as of a state at least as new as clock.
@@ -102,7 +102,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.sequences.holder = newHolder()
 	st := newState()
 	c.snapshot.Store(st.snapshot())
-	c.heard.Store(time.Now().UnixNano())
+	c.heard.Store(steadyNow())
 	c.located = gather[object.ID, located]{
 		ctx: c.ctx, most: gatherItems, parallel: gatherCalls, limit: gatherLimit,
 		call: func(ctx context.Context, ids []object.ID) ([]located, error) { return c.ask(ctx, ids, false) },
@@ -342,7 +342,7 @@ func (c *Cache) takeUpdates(updates []Update) {
 func (c *Cache) CacheStats() catalog.CacheStats {
 	stats := catalog.CacheStats{Misses: c.misses.Load(), Redirects: c.redirects.Load(), Updates: c.updates.Load()}
 	c.locations.stats(&stats)
-	stats.Lag = max(0, time.Since(time.Unix(0, c.heard.Load())))
+	stats.Lag = max(0, time.Duration(steadyNow()-c.heard.Load()))
 	return stats
 }
 

@@ -29,10 +29,15 @@ func (c *Cache) Refresh(ctx context.Context) error {
 // catalogAge is how long a node goes by a catalog when it does not hear of the oracle.
 const catalogAge = 5 * time.Second
 
+var processStart = time.Now()
+
+// steadyNow is the time in Unix nanoseconds by the monotonic clock, which nobody sets and which is quicker to read.
+func steadyNow() int64 { return processStart.UnixNano() + int64(time.Since(processStart)) }
+
 // Current returns when Catalog is no older than some seconds: at once, as long as the oracle is
 // heard of.
 func (c *Cache) Current(ctx context.Context) error {
-	if time.Since(time.Unix(0, c.heard.Load())) < catalogAge {
+	if time.Duration(steadyNow()-c.heard.Load()) < catalogAge {
 		return nil
 	}
 	return c.Refresh(ctx)
@@ -49,7 +54,7 @@ func (c *Cache) RefreshPlaces(ctx context.Context) error {
 }
 
 func (c *Cache) askCatalog(ctx context.Context, items []struct{}) ([]struct{}, error) {
-	asked := time.Now().UnixNano()
+	asked := steadyNow()
 	b := askAgain
 	for len(b) == 1 {
 		var err error

@@ -265,7 +265,7 @@ func TestCacheFollowsTheNextLeader(t *testing.T) {
 	d := o.createTable("t", false)
 	ids := o.fill(d)
 	o.changeLeader()
-	changed := time.Now().UnixNano()
+	changed := steadyNow()
 	if got, ok := o.cache.Lookup(ids[0]); !ok || got.IsZero() {
 		t.Error("the cache has forgotten what it knew")
 	}

@@ -192,7 +192,7 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 		if err != nil {
 			return err
 		}
-		c.heard.Store(time.Now().UnixNano())
+		c.heard.Store(steadyNow())
 		switch kind {
 		case frameUpdates:
 			updates, err := decodeUpdates(payload)

@@ -80,10 +80,14 @@ func (f flushingReader) Read(p []byte) (int, error) {
 		return 0, err
 	}
 	n, err := f.c.net.Read(p)
-	if socket.Waited(f.c.socket) {
-		f.c.r.turn, f.c.r.free = turns.Turn{}, freeMessages
+	waited := socket.Waited(f.c.socket)
+	if waited {
+		f.c.r.turn = turns.Turn{}
 	} else {
 		f.c.r.takeTurn()
+	}
+	if waited || n < len(p) {
+		f.c.r.free = freeMessages
 	}
 	return n, err
 }

@@ -76,7 +76,7 @@ func (r *reader) drop() {
 	}
 }
 
-// freeMessages are those of one statement, from Parse to Sync. A client that was waited for sends so many without a turn: to look
+// freeMessages are those of one statement, from Parse to Sync. A client that is not ahead of the server sends so many in one turn: to look
 // at the clock for each takes a twentieth of a point read's time.
 const freeMessages = 5
 

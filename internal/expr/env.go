@@ -46,6 +46,7 @@ type Env struct {
 	limited   bool          // by work
 	work      int64         // that evaluations may still do, beside untilLook
 	untilLook int64         // work until the bounds are looked at again
+	looked    bool          // at the bounds, since LimitWork
 	turn      turns.Turn    // of Turns
 	sets      []arraySet    // see setOf
 	search    string        // see searches

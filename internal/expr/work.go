@@ -27,7 +27,7 @@ const (
 // about a byte that is read or made; 0 ends the bound. Beyond it they fail with
 // 54000. A command, which nobody can cancel once it is logged, needs such a bound.
 func (e *Env) LimitWork(units int64) {
-	e.limited, e.work, e.untilLook, e.turn, e.sets = units > 0, units, 0, turns.Turn{}, nil
+	e.limited, e.work, e.untilLook, e.looked, e.turn, e.sets = units > 0, units, 0, false, turns.Turn{}, nil
 }
 
 // Spend counts work that is about to be done. It fails where LimitWork does not allow
@@ -61,7 +61,10 @@ func (e *Env) look() error {
 			return err
 		}
 	}
-	e.Turns.Next(&e.turn)
+	if e.looked { // most evaluations end before their second look, and need no clock
+		e.Turns.Next(&e.turn)
+	}
+	e.looked = true
 	e.untilLook = lookWork
 	if e.limited {
 		e.untilLook = min(lookWork, e.work)
