@@ -45,7 +45,8 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("partitions", n.service.Close)
 	n.client, err = partitions.NewClient(partitions.ClientConfig{
-		Incarnation: n.dir.identity.Incarnation, Replicas: n.replicas, Group: n.group, Partitions: n.partitionIDs, Patience: n.leaderWait(), Logger: n.log.With("part", "partitions"),
+		Incarnation: n.dir.identity.Incarnation, Replicas: n.replicas, Group: n.group, Partitions: n.partitionIDs, Apart: n.apart,
+		Patience: n.leaderWait(), Logger: n.log.With("part", "partitions"),
 	}, n.transport, n.service)
 	if err != nil {
 		return err
@@ -103,6 +104,21 @@ func (n *Node) replicas(p object.PartitionID) []object.NodeID {
 		return d.Replicas
 	}
 	return nil
+}
+
+// apart reports whether partitions are in several Raft groups.
+func (n *Node) apart() bool {
+	cache := n.known.Load()
+	if cache == nil {
+		return false
+	}
+	all := cache.Catalog().Partitions
+	for i := range all {
+		if all[i].Group != all[0].Group {
+			return true
+		}
+	}
+	return false
 }
 
 // group tells which Raft group a partition is in.
