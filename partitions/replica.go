@@ -393,7 +393,7 @@ func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*
 	}
 	chunk, err := query.Next(ctx)
 	if err != nil || query.Done() {
-		query.Close()
+		query.Free()
 		return chunk, nil, err
 	}
 	return chunk, query, nil

@@ -2,8 +2,8 @@ package objects
 
 import (
 	"hash/maphash"
-	"slices"
 	"sync"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -42,6 +42,7 @@ type cacheShard struct {
 
 // written is what becomes of an object with the next commit.
 type written struct {
+	id      object.ID // beside the row; see copied
 	record  Record
 	present bool
 	known   bool // the record is
@@ -96,8 +97,15 @@ func (c *Cache) RowBytes(id object.ID) int {
 	return r.RowBytes()
 }
 
-// put takes in what the store said after the get that gave the ticket. The row becomes
-// the cache's.
+// copied returns copies of an id and a row that lie side by side: who has compared the id has the row in the
+// processor's cache.
+func copied(id object.ID, r Record) (object.ID, Record) {
+	both := append(append(make([]byte, 0, len(id)+len(r.Row)), id...), r.Row...)
+	r.Row = both[len(id):]
+	return object.ID(unsafe.String(unsafe.SliceData(both), len(id))), r
+}
+
+// put takes in what the store said after the get that gave the ticket.
 func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	if ticket == noTicket {
 		return
@@ -106,7 +114,7 @@ func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.writes == ticket && !s.paused {
-		s.objects.put(id, r)
+		s.objects.put(copied(id, s.objects.cut(id, r)))
 	}
 }
 
@@ -134,7 +142,7 @@ func (c *Cache) Keep(id object.ID, r Record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, writes := s.writing[id]; writes {
-		s.writing[id] = written{r, true, true}
+		s.writing[id] = written{id, r, true, true}
 	} else if !s.paused && !c.unseen {
 		s.objects.put(id, r)
 	}
@@ -155,8 +163,7 @@ func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	r = s.objects.cut(id, r)
 	w := written{present: present, known: !present || kept || s.objects.room(id, r)}
 	if present && w.known {
-		r.Row = slices.Clone(r.Row)
-		w.record = r
+		w.id, w.record = copied(id, r)
 	}
 	s.writing[id] = w
 	s.mu.Unlock()
@@ -188,7 +195,7 @@ func (c *Cache) Committed() {
 		s := c.shard(id)
 		s.mu.Lock()
 		if w := s.writing[id]; w.known && w.present {
-			s.objects.put(id, w.record)
+			s.objects.put(w.id, w.record)
 		}
 		delete(s.writing, id)
 		s.mu.Unlock()

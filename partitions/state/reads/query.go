@@ -88,7 +88,20 @@ func (d *desk) put() {
 }
 
 // Begin makes a read of the newest state ready for Pin.
-func (m *Partition) Begin(r *command.Read) *Query { return &Query{moment: moment{m: m}, read: r} }
+func (m *Partition) Begin(r *command.Read) *Query {
+	q := spareQueries.Get().(*Query)
+	q.m, q.read = m, r
+	return q
+}
+
+var spareQueries = sync.Pool{New: func() any { return new(Query) }}
+
+// Free is Close for who does not use the query any more. Its chunks stay as they are.
+func (q *Query) Free() {
+	q.Close()
+	*q = Query{}
+	spareQueries.Put(q)
+}
 
 // Pin fixes the state as it is now. It may be called again, before the first Next.
 // For a read of a Pinned it does nothing.
