@@ -108,7 +108,7 @@ func (p *portal) compute(ctx context.Context) error {
 
 // start begins to execute the portal's statement.
 func (p *portal) start(ctx context.Context) error {
-	p.begun = true
+	p.begun, p.run.since = true, p.run.s.began
 	if err := p.run.start(ctx); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -19,7 +20,7 @@ import (
 
 // step is a part of a transaction, and what its client was told.
 type step struct {
-	st     *statement
+	st     statement // a copy: a prepared one may be forgotten, or get another plan
 	params []datum.Datum
 	sum    uint64 // of the rows
 	tag    string
@@ -52,8 +53,7 @@ func (s *Session) record(r *running, tag string, err error) {
 		s.fix()
 		return
 	}
-	st := *r.st // a prepared statement may be forgotten, or get another plan
-	s.addStep(step{st: &st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size)
+	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size)
 }
 
 // perform does something to a savepoint of the transaction, and records it.
@@ -62,17 +62,35 @@ func (s *Session) perform(do func(*execute.Transaction) error) error {
 		return err
 	}
 	if !s.tx.fixed {
-		s.addStep(step{savepoint: do}, 32)
+		s.addStep(&step{savepoint: do}, 32)
 	}
 	return nil
 }
 
-func (s *Session) addStep(one step, size int) {
+func (s *Session) addStep(one *step, size int) {
 	if s.tx.stepBytes += size; len(s.tx.steps) >= maxSteps || s.tx.stepBytes > maxStepBytes {
 		s.fix()
 		return
 	}
-	s.tx.steps = append(s.tx.steps, one)
+	if s.tx.steps == nil {
+		s.tx.firstSteps = spareSteps.Get().(*firstSteps)
+		s.tx.steps = s.tx.firstSteps[:0]
+	}
+	s.tx.steps = append(s.tx.steps, *one)
+}
+
+// firstSteps is room for all steps of most transactions.
+type firstSteps [16]step
+
+var spareSteps = sync.Pool{New: func() any { return new(firstSteps) }}
+
+// end forgets the transaction.
+func (t *transaction) end() {
+	if room := t.firstSteps; room != nil && t.steps != nil {
+		clear(room[:min(len(t.steps), len(room))])
+		spareSteps.Put(room)
+	}
+	*t = transaction{}
 }
 
 // failure is what a client is told of an error.
@@ -147,7 +165,7 @@ func (s *Session) replayOnce(ctx context.Context) error {
 			}
 			continue
 		}
-		r := running{s: s, st: was.st, params: was.params, replayed: true}
+		r := running{s: s, st: &was.st, params: was.params, replayed: true}
 		tag, err := r.toEnd(ctx)
 		if err != nil && (conflicts(err) || was.failed == "") {
 			return err

@@ -120,7 +120,11 @@ func (r *running) startOnce(ctx context.Context) error {
 	if fills(r.st.tree) && !r.partly {
 		return r.fill(ctx)
 	}
-	began := s.backend.deps.Clock.Now()
+	_, explains := r.st.tree.(*ast.Explain)
+	var began time.Time
+	if explains {
+		began = s.backend.deps.Clock.Now()
+	}
 	p, err := s.planFor(ctx, r.st)
 	if err != nil {
 		s.audit(r.st, nil, err)
@@ -135,7 +139,7 @@ func (r *running) startOnce(ctx context.Context) error {
 		params = r.st.literals
 	}
 	settings := s.now.settings
-	if _, ok := p.Root.(*plan.Explain); ok {
+	if explains {
 		copied := *settings
 		copied.Planning = r.st.planning + s.backend.deps.Clock.Now().Sub(began)
 		settings = &copied
@@ -271,6 +275,10 @@ func (r *running) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 func (r *running) close() {
+	if x, direct := r.result.(*execute.Execution); direct {
+		r.result, r.execution = nil, nil
+		x.Free()
+	}
 	r.stop()
 	r.input.release()
 	r.input = nil

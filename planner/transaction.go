@@ -43,11 +43,12 @@ type transaction struct {
 
 	// steps are what it consists of, for executing it again; fixed says that this cannot
 	// be done.
-	steps     []step
-	stepBytes int
-	replays   int
-	replaying bool // the client hears nothing
-	fixed     bool
+	steps      []step
+	firstSteps *firstSteps // where steps began
+	stepBytes  int
+	replays    int
+	replaying  bool // the client hears nothing
+	fixed      bool
 
 	exported []string // snapshots
 }
@@ -82,6 +83,9 @@ func (s *Session) join() *execute.Transaction {
 // commit ends the transaction. After an error, which is 40001 or 40003, nothing of
 // it is known to have taken effect.
 func (s *Session) commit(ctx context.Context) error {
+	if p := s.portals[""]; p != nil && p != s.active {
+		s.dropPortal(p) // the only one, as a rule: to go through an empty map costs nothing
+	}
 	err := s.holdCursors(ctx)
 	if err == nil {
 		err = s.endTemporary(ctx)
@@ -109,7 +113,7 @@ func (s *Session) commit(ctx context.Context) error {
 			return err
 		}
 	}
-	s.tx = transaction{}
+	s.tx.end()
 	s.leaveTransaction()
 	return nil
 }
@@ -135,7 +139,7 @@ func (s *Session) rollback() {
 		s.takeBack(&s.tx.savepoints[i].undo)
 	}
 	s.takeBack(&s.tx.undo)
-	s.tx = transaction{}
+	s.tx.end()
 	s.leaveTransaction()
 }
 

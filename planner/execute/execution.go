@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -34,7 +35,7 @@ type Execution struct {
 	given    int64  // rows given out in all
 	facts    *facts // own, or those of the execution that it is a step of
 	own      facts
-	point    keyRows
+	point    *keyRows    // for the first look-up by keys; nil until there is one
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
 	depth    int32       // of the foreign keys that have led to it
@@ -64,7 +65,8 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 }
 
 func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settings, tx *Transaction) *Execution {
-	e := &Execution{x: x, plan: p, settings: settings, tx: tx, held: memory.Hold{Account: settings.Memory}}
+	e := spareExecutions.Get().(*Execution)
+	e.x, e.plan, e.settings, e.tx, e.held.Account = x, p, settings, tx, settings.Memory
 	e.facts = &e.own
 	e.env.Interrupt, e.env.Reserve, e.env.Turns = ctx, settings.Reserve, settings.Turns
 	return e
@@ -474,6 +476,20 @@ func (e *Execution) Close() {
 	e.held.Release()
 	if e.touches != nil {
 		e.told()
+	}
+}
+
+// spareExecutions are empty, but for the room of a look-up. An execution is half of the memory that a point read takes.
+var spareExecutions = sync.Pool{New: func() any { return new(Execution) }}
+
+// Free is Close for who does not use the execution, or its rows, any more.
+func (e *Execution) Free() {
+	// Nothing else refers to a look-up that has given out all its rows.
+	point := e.point
+	unused := point != nil && e.rows == operator.Rows(point) && point.complete
+	if e.Close(); unused {
+		*point, *e = keyRows{}, Execution{point: point}
+		spareExecutions.Put(e)
 	}
 }
 

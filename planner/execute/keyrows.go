@@ -28,9 +28,10 @@ type keyRows struct {
 
 	inPlace bool // see passOn
 
-	begun   bool
-	groups  []group
-	answers []answer // of the groups that are not given out yet
+	begun    bool
+	complete bool // all rows were given out
+	groups   []group
+	answers  []answer // of the groups that are not given out yet
 
 	row     []datum.Datum
 	oneRoom [1]command.Target
@@ -75,6 +76,7 @@ func (r *keyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.f.chunk(chunk)
 		a.chunk, a.at = chunk, 0
 	}
+	r.complete = true
 	return nil, false, nil
 }
 

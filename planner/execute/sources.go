@@ -77,9 +77,12 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	}
 	switch {
 	case len(objects.IDs) > 0:
-		r := &e.point
+		if e.point == nil {
+			e.point = new(keyRows)
+		}
+		r := e.point
 		if r.x != nil { // two scans in one statement
-			r = &keyRows{}
+			r = new(keyRows)
 		}
 		r.begin(e.x, e.facts, e.tx, s.Table, objects.IDs)
 		r.read, r.width, r.held = read, s.Columns, &e.held

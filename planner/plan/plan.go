@@ -118,7 +118,12 @@ type Utility struct {
 
 // CountTag is the command tag with a number of rows.
 func (p *Plan) CountTag(rows int64) string {
-	if p.Tag == "INSERT" { // between them PostgreSQL once had the oid of a row
+	switch {
+	case rows == 1 && p.Tag == "SELECT": // the most frequent ones take no memory
+		return "SELECT 1"
+	case rows == 1 && p.Tag == "UPDATE":
+		return "UPDATE 1"
+	case p.Tag == "INSERT": // between them PostgreSQL once had the oid of a row
 		return p.Tag + " 0 " + strconv.FormatInt(rows, 10)
 	}
 	return p.Tag + " " + strconv.FormatInt(rows, 10)
