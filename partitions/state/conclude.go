@@ -118,7 +118,7 @@ func (x *entry) carryOutStored(t *transaction, room *room) (err error) {
 		switch {
 		case err != nil:
 		case !t.replaces && x.objects[id] == nil && e.Creates():
-			err = x.carryOutNew(id, e, room)
+			err = x.carryOutNew(id, e, room, t.Staged > maxCachedRows)
 		default:
 			e.Record.Row = slices.Clone(e.Record.Row)
 			err = x.carryOut(id, e, room)
@@ -180,15 +180,22 @@ func (x *entry) carryOut(id object.ID, e stored.Effect, room *room) error {
 	return nil
 }
 
+// maxCachedRows is how many of a transaction's new rows the cache is told of. A bulk load would fill it with rows that nobody has asked for.
+const maxCachedRows = 1024
+
 // carryOutNew is carryOut for an object that is known not to be there, and has no cell: it needs none.
-func (x *entry) carryOutNew(id object.ID, e stored.Effect, room *room) error {
+func (x *entry) carryOutNew(id object.ID, e stored.Effect, room *room, bulk bool) error {
 	room.take(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
 	if err := x.found(id, e.Record.Version); err != nil {
 		return err
 	}
 	x.resize(id.Table(), stored.Size{Objects: 1, Bytes: e.Record.Size(id)})
 	x.m.Changes.Changed(x.index, id)
-	x.m.Cache.Unseen()
+	if bulk {
+		x.m.Cache.Unseen()
+	} else {
+		x.m.Cache.Write(id, e.Record, true, false)
+	}
 	x.writeObject(&writes.Cell{ID: id, Present: true, Record: e.Record})
 	return nil
 }
