@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -39,35 +40,53 @@ func (c *comparison) usePgbouncer(pg system) {
 }
 
 func (c *comparison) head() {
-	fmt.Printf("%-10s %8s %12s %12s %12s %8s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
-		"ratio", "to pooled", "its ms", "ssmr ms", "its CPU ms", "ssmr CPU", "ratio", "retries", "its fail %", "ssmr fail %")
+	fmt.Printf("%-10s %8s %12s %12s %12s %8s %12s %10s %10s %10s %10s %10s %8s %8s %10s %10s\n", "traffic", "clients", c.systems[0].name+" tps", "pooled tps", "ssmr tps",
+		"ratio", "of rounds", "to pooled", "its ms", "ssmr ms", "its CPU ms", "ssmr CPU", "ratio", "retries", "its fail %", "ssmr fail %")
 }
 
-// run prints a line for each number of clients.
+// run prints a line for each number of clients. It has the means of the rounds, and the least and the most of their ratios: where the
+// machine's speed changes from second to second, many short rounds tell more than a few long ones.
 func (c *comparison) run(sc script) {
 	for _, n := range c.o.clients {
 		systems := c.systems
 		if n >= manyClients && c.pooled.host != "" {
 			systems = append(systems[:2:2], c.pooled)
 		}
-		best := make([]result, 3)
-		for range c.o.rounds {
+		all := make([][]result, 3)
+		var ratios []float64
+		for round := range c.o.rounds {
 			for i, s := range systems {
 				got, err := measure(c.r, s, sc, n, c.o.time)
 				if err != nil {
 					c.r.Fatalf("%s, %s, %d clients: %v", s.name, sc.name, n, err)
 				}
-				if got.tps > best[i].tps {
-					best[i] = got
-				}
+				all[i] = append(all[i], got)
 			}
+			ratios = append(ratios, all[1][round].tps/all[0][round].tps)
 		}
-		pg, ssmr, pooled := best[0], best[1], best[2]
+		pg, ssmr, pooled := mean(all[0]), mean(all[1]), mean(all[2])
 		pooledTPS, toPooled := "-", "-"
 		if len(systems) > 2 {
 			pooledTPS, toPooled = fmt.Sprintf("%.0f", pooled.tps), fmt.Sprintf("%.2f", ssmr.tps/pooled.tps)
 		}
-		fmt.Printf("%-10s %8d %12.0f %12s %12.0f %8.2f %10s %10.2f %10.2f %10.3f %10.3f %8.2f %8.2f %10.2f %10.2f\n", sc.name, n, pg.tps, pooledTPS, ssmr.tps,
-			ssmr.tps/pg.tps, toPooled, pg.latency, ssmr.latency, pg.processor, ssmr.processor, ssmr.processor/max(pg.processor, 0.001), ssmr.retries, pg.failed, ssmr.failed)
+		fmt.Printf("%-10s %8d %12.0f %12s %12.0f %8.2f %12s %10s %10.2f %10.2f %10.3f %10.3f %8.2f %8.2f %10.2f %10.2f\n", sc.name, n, pg.tps, pooledTPS, ssmr.tps,
+			ssmr.tps/pg.tps, fmt.Sprintf("%.2f-%.2f", slices.Min(ratios), slices.Max(ratios)), toPooled, pg.latency, ssmr.latency, pg.processor, ssmr.processor, ssmr.processor/max(pg.processor, 0.001), ssmr.retries, pg.failed, ssmr.failed)
 	}
+}
+
+// mean is the result of rounds of one length, taken as one.
+func mean(rounds []result) (m result) {
+	total := 0.0
+	for _, r := range rounds {
+		total += r.tps
+	}
+	for _, r := range rounds {
+		share := r.tps / max(total, 1)
+		m.tps += r.tps / float64(len(rounds))
+		m.latency += share * r.latency
+		m.retries += share * r.retries
+		m.failed += share * r.failed
+		m.processor += share * r.processor
+	}
+	return m
 }

@@ -64,7 +64,7 @@ func main() {
 	var o options
 	flag.StringVar(&clients, "clients", "", "numbers of clients; by default 1,16,64,256, for tpcb 1,8,64")
 	flag.DurationVar(&o.time, "time", 5*time.Second, "length of one measurement")
-	flag.IntVar(&o.rounds, "rounds", 2, "measurements of each system, in turns; the best counts")
+	flag.IntVar(&o.rounds, "rounds", 2, "measurements of each system, in turns")
 	flag.StringVar(&only, "only", "read,update,hot,insert", "kinds of traffic; also read_only, read_write (sysbench's OLTP), tpcc (TPC-C's transactions), tpcb (pgbench's tpcb-like, scales 1 and 10), transfer1, transfer2 (transactions within one partition, and over two), transfer1s, transfer2s (the same as one statement), contended, contendeds (10 accounts), shares (of transfers over two partitions), tls (reads with TLS and without, for each system), copy (by itself: COPY of 1,000,000 rows, in and out), scans (by itself: statements that read 500,000 rows), and, without PostgreSQL, policyinserts (inserts by placement) tenants and tenantsnear (transactions over five objects of a tenant, by placement, with all clients at one node, and near their tenants), rooms (a chat, by placement), joins (orders and their lines, by placement), and groupmove (a large group moves beside traffic)")
 	flag.IntVar(&o.size, "size", 64, "megabytes of the group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
@@ -145,7 +145,7 @@ func run(r *reporter, o options) {
 	if wantsSysbench(o.only) && c.loadSysbench() {
 		all = append(all, sysbenchScripts...)
 	}
-	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, statements are %s, %s a measurement, best of %d\n",
+	fmt.Printf("# %d servers each, %d rows of 100 bytes, %d CPUs, statements are %s, %s a measurement, mean of %d\n",
 		o.nodes, rows, runtime.NumCPU(), o.protocol, o.time, o.rounds)
 	if !slices.Equal(o.only, []string{"tpcc"}) {
 		c.head()
