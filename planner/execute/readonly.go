@@ -147,13 +147,19 @@ func (e *Execution) inSnapshot(t *catalog.Table, o plan.Objects) plan.Objects {
 }
 
 // lostSnapshot is the error of a read of the transaction's snapshot. Starting the statement
-// over would not help.
-func (r *scanRows) lostSnapshot(err error) error {
+// over would not help; nor, where the partition has no majority, starting the transaction over.
+func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err error) error {
 	var again *restart
 	switch {
 	case errors.Is(err, errPinned):
 		return errTableChanged(r.table.Name)
 	case errors.As(err, &again):
+		another, err := r.x.snapshot(ctx, []object.PartitionID{p})
+		if err == nil {
+			another.Close()
+		} else if !errors.As(err, &again) {
+			return err
+		}
 		return pgerror.New(pgerror.SerializationFailure, "the snapshot of the transaction is lost").
 			WithDetail("A node that held a part of it has ended, or could not be reached.").WithHint(retryHint)
 	}

@@ -271,7 +271,7 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 	}
 	switch {
 	case err != nil && r.kept:
-		return nil, r.lostSnapshot(err)
+		return nil, r.lostSnapshot(ctx, s.part, err)
 	case errors.Is(err, errPinned):
 		return nil, restarts(errImpatient("it has not had the table's descriptor"))
 	case err != nil:

@@ -4,8 +4,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -184,4 +187,50 @@ func TestMajorityLost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestMajorityLostUnderTransactions: those that are open hear what new ones hear, though their snapshots and locks are gone, too.
+func TestMajorityLostUnderTransactions(t *testing.T) {
+	t.Parallel()
+	cluster := harness.Start(t, 3, "--timing-leader-wait", "2s")
+	conn := harness.Connect(t, cluster.Nodes[0])
+	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, v int)")
+	harness.MustExec(t, conn, "INSERT INTO t SELECT n, n FROM generate_series(1, 20) n")
+	var leader string
+	if err := conn.QueryRow(harness.Bounded(t), "SELECT leader FROM ssmr.partitions WHERE partition = 1").Scan(&leader); err != nil {
+		t.Fatal(err)
+	}
+	left := cluster.Nodes[slices.IndexFunc(cluster.Nodes, func(n *harness.Node) bool { return n.Name != leader })]
+	open := []struct {
+		begin, next, want string
+		conn              *pgx.Conn
+	}{
+		{begin: "BEGIN READ ONLY; SELECT count(*) FROM t", next: "SELECT sum(v) FROM t", want: "57P03"},
+		{begin: "BEGIN READ ONLY; SELECT count(*) FROM t", next: "SELECT * FROM t WHERE id = 1", want: "57P03"},
+		{begin: "BEGIN; SELECT * FROM t WHERE id = 2 FOR UPDATE", next: "UPDATE t SET v = 0 WHERE id = 2", want: "57P03"},
+		{begin: "BEGIN; SELECT * FROM t WHERE id = 3 FOR UPDATE", next: "COMMIT", want: "57P03 40003"},
+		{begin: "BEGIN; UPDATE t SET v = 0 WHERE id = 4", next: "COMMIT", want: "57P03 40003"},
+	}
+	for i := range open {
+		open[i].conn = harness.Connect(t, left)
+		harness.MustExec(t, open[i].conn, open[i].begin)
+	}
+	for _, n := range cluster.Nodes {
+		if n != left {
+			n.Kill()
+		}
+	}
+	if _, err := harness.Connect(t, left).Exec(harness.Bounded(t), "DELETE FROM t WHERE id = 20"); err == nil { // no lease is left after that
+		t.Fatal("a write without a majority")
+	}
+	var all sync.WaitGroup
+	for _, o := range open {
+		all.Go(func() {
+			_, err := o.conn.Exec(harness.Bounded(t), o.next)
+			if state := harness.SQLState(err); state == "" || !strings.Contains(o.want, state) {
+				t.Errorf("%s; %s: got %v, want %q", o.begin, o.next, err, o.want)
+			}
+		})
+	}
+	all.Wait()
 }
