@@ -32,10 +32,23 @@ type groupMove struct {
 	phase atomic.Int32 // of still, moving and stillAgain
 	done  [phases]atomic.Int64
 
-	mu    sync.Mutex // guards what follows, of writes to the group
-	waits [phases][]time.Duration
-	last  time.Time             // when one was answered
-	stops [phases]time.Duration // the longest time in which none was
+	mu     sync.Mutex              // guards what follows
+	waits  [phases][]time.Duration // of writes to the group
+	writes stops                   // to the group
+	others stops                   // where these are as long, the machine has stopped, or all of the cluster
+}
+
+// stops are the longest times in which nothing was answered.
+type stops struct {
+	last    time.Time
+	longest [phases]time.Duration
+}
+
+func (s *stops) answered(phase int32, at time.Time) {
+	if at.After(s.last) {
+		s.longest[phase] = max(s.longest[phase], at.Sub(s.last))
+		s.last = at
+	}
 }
 
 const (
@@ -56,7 +69,7 @@ func runGroupMove(r *reporter, o options) {
 	m.load(ctx, conn)
 	fmt.Printf("\n# a group moves to another partition and back; %d clients write to it, %d read and write others; %d nodes, %d Raft groups\n",
 		groupWriters, otherClients, o.nodes, o.groups)
-	fmt.Printf("%8s %10s %10s %14s %14s %10s %10s %16s %10s\n", "MB", "seconds", "MB/s", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's")
+	fmt.Printf("%8s %10s %10s %14s %14s %10s %10s %16s %10s %10s\n", "MB", "seconds", "MB/s", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'")
 	for range o.rounds {
 		m.round(ctx, conn)
 	}
@@ -127,10 +140,11 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 		slices.Sort(m.waits[i])
 	}
 	seconds := took[moving].Seconds()
-	fmt.Printf("%8d %10.1f %10.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f\n", m.o.size, seconds, float64(m.o.size)/seconds,
+	fmt.Printf("%8d %10.1f %10.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f\n", m.o.size, seconds, float64(m.o.size)/seconds,
 		rate(moving), 2*rate(moving)/(rate(still)+rate(stillAgain)),
 		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
-		milliseconds(m.stops[moving]), milliseconds(max(m.stops[still], m.stops[stillAgain])))
+		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
+		milliseconds(m.others.longest[moving]))
 }
 
 // forget begins the measurement.
@@ -139,9 +153,10 @@ func (m *groupMove) forget() {
 	defer m.mu.Unlock()
 	for i := range phases {
 		m.done[i].Store(0)
-		m.waits[i], m.stops[i] = nil, 0
+		m.waits[i] = nil
 	}
-	m.last = time.Now()
+	m.writes = stops{last: time.Now()}
+	m.others = m.writes
 }
 
 // quantile of sorted times, in milliseconds.
@@ -167,7 +182,11 @@ func (m *groupMove) other(ctx context.Context, client int) {
 			_, err = conn.Exec(ctx, "INSERT INTO chat (room, body) VALUES ($1, 'y')", room)
 		}
 		m.failed(ctx, err)
-		m.done[m.phase.Load()].Add(1)
+		phase := m.phase.Load()
+		m.done[phase].Add(1)
+		m.mu.Lock()
+		m.others.answered(phase, time.Now())
+		m.mu.Unlock()
 	}
 }
 
@@ -199,10 +218,7 @@ func (m *groupMove) answered(phase int32, at time.Time, took time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.waits[phase] = append(m.waits[phase], took)
-	if at.After(m.last) {
-		m.stops[phase] = max(m.stops[phase], at.Sub(m.last))
-		m.last = at
-	}
+	m.writes.answered(phase, at)
 }
 
 func (m *groupMove) failed(ctx context.Context, err error) {
