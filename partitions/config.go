@@ -116,7 +116,8 @@ type ClientConfig struct {
 	// Partitions lists all partitions, where transactions may wait for one another; nil:
 	// those that this node has sent something to.
 	Partitions func() []object.PartitionID
-	// Apart tells whether partitions are in several groups; nil: Partitions and Group do. It must be cheap.
+	// Apart tells whether partitions are in several groups; where not, nobody has to look for circles
+	// over groups. nil: they may be. It must be cheap.
 	Apart func() bool
 	// Patience is how long a partition may be without a leader that answers before calls
 	// to it fail, with 57P03 where they had no effect. It is to be longer than elections

@@ -169,7 +169,7 @@ func (c *Client) lock(ctx context.Context, p object.PartitionID, l *command.Lock
 // several groups. If it does, and is the one that has to give way, the context that it returns
 // ends: see deadlockOf.
 func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, yields bool) (watched context.Context, stop func()) {
-	if !c.apart() {
+	if c.cfg.Apart != nil && !c.cfg.Apart() {
 		return ctx, func() {}
 	}
 	watched, cancel := context.WithCancelCause(ctx)
@@ -212,9 +212,6 @@ func deadlockOf(ctx context.Context, err error) *pgerror.Error {
 
 // apart reports whether partitions are in several groups.
 func (c *Client) apart() bool {
-	if c.cfg.Apart != nil {
-		return c.cfg.Apart()
-	}
 	list := c.allPartitions()
 	return len(list) > 1 && (c.cfg.Group == nil || !c.together(list))
 }
