@@ -216,6 +216,9 @@ func writesOf(body command.Body) (w writes) {
 		for _, part := range b.Part.Writes {
 			w.add(part)
 		}
+		if !b.More {
+			w.spans = append(w.spans, b.Loaded...)
+		}
 	case *command.Depart:
 		w.objects, w.spans = append(w.objects, b.Objects...), b.Spans
 	case *command.Arrive:

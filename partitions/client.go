@@ -43,6 +43,7 @@ type Client struct {
 	stop           context.CancelFunc
 	background     sync.WaitGroup
 	closers        chan struct{} // a token for each CloseCursor under way
+	loading        chan struct{} // of one place, which a load has while a batch of it is staged
 
 	randMu sync.Mutex // guards cfg.Rand
 }
@@ -93,6 +94,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 		cfg: cfg.withDefaults(), network: network, service: service, node: network.Node(),
 		lanes: make(map[object.PartitionID]*lane), watches: make(map[object.NodeID]*watch),
 		concluders: make(map[object.PartitionID]*concluder), closers: make(chan struct{}, closesAtOnce), crowds: crowds{seed: maphash.MakeSeed()},
+		loading:  make(chan struct{}, 1),
 		sessions: sessions{locked: make(map[uint64]map[object.PartitionID]struct{})},
 	}
 	c.closingContext, c.stop = context.WithCancel(context.Background())

@@ -63,6 +63,9 @@
 // prepared never lets it be. Where nothing took effect it is attempted again, for up to
 // a minute. What is truly not known is 40003.
 //
+// A transaction with a Load prepares its participants last: they stage their parts and lock the
+// load's ranges one after another, then stage what Load.Stream gives them. Each attempt streams all of it.
+//
 // # What is evaluated beside the log
 //
 // A partition's leader evaluates commands whose cost has no known bound (state.Machine.Bounded)

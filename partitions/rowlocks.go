@@ -239,6 +239,12 @@ func passWrite(q *locks.Request, w *command.Write) {
 
 func passPart(q *locks.Request, b *command.Prepare) {
 	q.Owner = b.Owner
+	if len(b.Loaded) > 0 {
+		if len(b.Part.Effects) == 0 { // its first command and its last; the log's locks guard those between
+			q.Spans = append(q.Spans, b.Loaded...)
+		}
+		return
+	}
 	for i := range b.Part.Effects {
 		if e := &b.Part.Effects[i]; e.Kind != command.EffectNone {
 			q.IDs = append(q.IDs, e.ID)

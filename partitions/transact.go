@@ -56,7 +56,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 	}
 	r := retries{c: c, hasty: hastyAttempts}
 	began := c.cfg.Clock.Now()
-	together := c.together(participants) && fit(t.Parts)
+	together := t.Load == nil && c.together(participants) && fit(t.Parts)
 	if together {
 		r.hasty = jointAttempts
 	} else if len(participants) > 1 && c.crowds.expects(t, c.cfg.Clock.Now()) {
@@ -76,11 +76,14 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 		x.owner = held.owner
 		wait := len(participants) == 1 || r.n >= r.hasty
 		var votes []*command.Vote
-		if together && !wait {
+		switch {
+		case t.Load != nil:
+			votes, err = x.load(ctx, t.Load)
+		case together && !wait:
 			if _, votes, err = x.jointly(ctx, nil); slices.ContainsFunc(votes, withdrawnVote) {
 				together, r.hasty = false, hastyAttempts
 			}
-		} else {
+		default:
 			votes, err = x.run(ctx, wait)
 		}
 		if err != nil {
@@ -98,7 +101,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			c.unlock(t.Owner, c.sessions.take(t.Owner))
 		}
 		if slices.ContainsFunc(votes, rowLockedVote) {
-			if err := held.take(ctx, t.Parts); err != nil {
+			if err := held.take(ctx, t); err != nil {
 				return nil, err
 			}
 			c.counters.retries.Add(1)
@@ -132,12 +135,12 @@ type heldLocks struct {
 
 // take locks, in ascending order of partitions. Where the transaction would wait for itself, and
 // has nothing but what was taken here, it starts over.
-func (h *heldLocks) take(ctx context.Context, parts []command.Share) error {
+func (h *heldLocks) take(ctx context.Context, t *command.Transaction) error {
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
 			h.owner, h.own = h.c.newOwner(tries >= maxYields), true
 		}
-		failure, err := h.takeAll(ctx, parts, h.own && tries < maxYields)
+		failure, err := h.takeAll(ctx, t, h.own && tries < maxYields)
 		if err != nil || failure == nil {
 			return err
 		}
@@ -149,12 +152,15 @@ func (h *heldLocks) take(ctx context.Context, parts []command.Share) error {
 	}
 }
 
-func (h *heldLocks) takeAll(ctx context.Context, parts []command.Share, yields bool) (*pgerror.Error, error) {
-	order := slices.Clone(parts)
+func (h *heldLocks) takeAll(ctx context.Context, t *command.Transaction, yields bool) (*pgerror.Error, error) {
+	order := slices.Clone(t.Parts)
 	slices.SortFunc(order, func(a, b command.Share) int { return int(a.Partition) - int(b.Partition) })
 	for i := range order {
 		var needed locks.Request
 		passPart(&needed, &command.Prepare{Part: order[i].Part})
+		if t.Load != nil {
+			needed.Spans = append(needed.Spans, t.Load.Spans...)
+		}
 		if len(needed.IDs)+len(needed.Spans) == 0 {
 			continue
 		}

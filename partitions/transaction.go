@@ -39,6 +39,9 @@ type transaction struct {
 	// atOnce says that one entry of a log has committed it: the leader of its partitions has
 	// given up the session's locks then.
 	atOnce bool
+	// loaded are the ranges of its load. abandoned says that staging it has failed, so that no participant is to be prepared.
+	loaded    []command.Span
+	abandoned bool
 
 	mu         sync.Mutex       // guards what follows, and votes and errors of shares
 	attempt    *attempt.Attempt // nil before begin
@@ -153,6 +156,10 @@ func (x *transaction) share(p object.PartitionID) *share {
 // prepare sends a participant its part, chunk by chunk.
 func (x *transaction) prepare(p object.PartitionID, wait bool) {
 	s := x.share(p)
+	if x.abandoned {
+		x.voted(p, attempt.NoHolding, s.vote, s.err)
+		return
+	}
 	if s.chunks == nil && s.sent == 0 {
 		s.chunks = split(s.part)
 	}
@@ -171,7 +178,7 @@ func (x *transaction) prepare(p object.PartitionID, wait bool) {
 		}
 		outcome, err := x.c.sendWaiting(x.ctx, p, patience, &command.Prepare{
 			Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant,
-			More: len(s.chunks) > 1, Continues: s.sent > 0, Part: s.chunks[0].part,
+			More: len(s.chunks) > 1, Continues: s.sent > 0, Part: s.chunks[0].part, Loaded: x.loaded,
 		})
 		var vote *command.Vote
 		if err == nil {

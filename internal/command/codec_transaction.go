@@ -65,6 +65,7 @@ const (
 	preparePlaced
 	prepareEvaluated
 	prepareGranted
+	prepareLoaded
 )
 
 // Bits of the flags of an Evaluated. Append only.
@@ -77,7 +78,7 @@ const (
 func appendPrepare(dst []byte, p *Prepare) []byte {
 	flags := flag(p.Wait, prepareWaits) | flag(p.More, prepareMore) | flag(p.Continues, prepareContinues) |
 		flag(p.Placed, preparePlaced) | flag(p.Evaluated != nil, prepareEvaluated) |
-		flag(p.Grant != (LockGrant{}), prepareGranted)
+		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.Loaded) > 0, prepareLoaded)
 	dst = append(dst, flags)
 	dst = appendTransaction(dst, p.Transaction)
 	dst = appendPartitions(dst, p.Participants)
@@ -88,6 +89,9 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 	}
 	if p.Grant != (LockGrant{}) {
 		dst = appendGrant(dst, p.Grant)
+	}
+	if len(p.Loaded) > 0 {
+		dst = appendSpans(dst, p.Loaded)
 	}
 	return dst
 }
@@ -111,7 +115,7 @@ func (r *reader) evaluated() *Evaluated {
 
 func (r *reader) prepare() *Prepare {
 	flags := r.byte()
-	if flags > prepareWaits|prepareMore|prepareContinues|preparePlaced|prepareEvaluated|prepareGranted {
+	if flags > prepareWaits|prepareMore|prepareContinues|preparePlaced|prepareEvaluated|prepareGranted|prepareLoaded {
 		r.fail("unknown flags of a prepare")
 	}
 	p := r.d.newPrepare()
@@ -134,6 +138,9 @@ func (r *reader) prepare() *Prepare {
 	}
 	if flags&prepareGranted != 0 {
 		p.Grant = r.grant()
+	}
+	if flags&prepareLoaded != 0 {
+		p.Loaded = r.spans()
 	}
 	if single := p.Evaluated != nil && p.Evaluated.Single; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
 		r.fail("a prepare of no transaction")

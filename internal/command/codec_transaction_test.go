@@ -45,6 +45,7 @@ func transactionBodies() []Body {
 			More: true, Continues: true, Part: *examplePart(),
 		},
 		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}},
+		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, Loaded: []Span{TableSpan(7)}},
 		&Prepare{
 			Transaction: exampleID, Participants: []object.PartitionID{2}, Part: *examplePart(),
 			Evaluated: &Evaluated{Term: 7, Results: []*Result{{Affected: 3, Rows: [][]byte{{1}}}, {}}, Large: true, Exclusive: true},

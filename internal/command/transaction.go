@@ -41,6 +41,10 @@ type Prepare struct {
 	// the oracle assigns in the same entry of the log, which it shares with the partition.
 	Placed bool
 	Part   Part
+	// Loaded makes it a command of a Load: these ranges are locked in place of the objects in them.
+	// The Part has only Tables, and Effects that create objects in these ranges. The sender names no
+	// object twice in a transaction. The last command of the transaction has Loaded, too.
+	Loaded []Span
 	// Evaluated is set by the partition's leader, where it has evaluated Ranges and Writes
 	// beside the log.
 	Evaluated *Evaluated
@@ -236,6 +240,8 @@ const (
 	_                   // was that of a session's locks
 	// LockExclusive is that of a prepared change: reads wait for its outcome.
 	LockExclusive
+	// LockLoading is that of a Load that is not prepared yet: nobody else gets a lock, but reads go on.
+	LockLoading
 )
 
 // LockWait says what a LockRequest does where it meets another lock.
@@ -364,7 +370,23 @@ type Transaction struct {
 	Parts []Share
 	// Owner is the session's transaction, whose row locks do not stand in the way.
 	Owner object.TransactionID
+	// Load is what it creates beside that; nil: nothing. Each partition that may get some of it has a part.
+	Load *Load
 }
+
+// Load is new objects, more than fit into memory. Partitions stage them piece by piece, under locks of
+// key ranges, so that they keep nothing in memory for each.
+type Load struct {
+	// Spans contain all of the objects.
+	Spans []Span
+	// Stream calls stage with all objects, some thousands at a time, as Effects. The votes are in the order of the
+	// parts; a part that gets no yes was not staged, and may be sent again, or elsewhere. An error, also one of stage, ends
+	// the attempt without effect. Stream is called once for each attempt.
+	Stream func(stage Stage) error
+}
+
+// Stage has partitions stage parts of a Load.
+type Stage func(parts []Share) ([]*Vote, error)
 
 // Share is the part of one partition.
 type Share struct {
@@ -414,7 +436,7 @@ func (s TransactionState) String() string {
 
 // String names the mode.
 func (m LockMode) String() string {
-	names := [...]string{"none", "shared", "unknown", "exclusive"}
+	names := [...]string{"none", "shared", "unknown", "exclusive", "loading"}
 	if int(m) < len(names) {
 		return names[m]
 	}

@@ -50,7 +50,7 @@ const (
 	// locked, and counts as that.
 	maxLocks            = 1 << 20
 	maxTransactionLocks = 1 << 18
-	// maxStagedBytes bounds what one transaction stages in a partition.
+	// maxStagedBytes bounds what one transaction stages in a partition, beside a load.
 	maxStagedBytes = 1 << 30
 	// maxTransactions bounds the transactions that are known: locking, prepared, or
 	// committed and not forgotten. Beyond, those with several participants are refused as

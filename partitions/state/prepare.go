@@ -37,6 +37,9 @@ type preparing struct {
 // to wait, x.blocked is set and the vote does not count.
 func (x *entry) prepare(b *command.Prepare) (*command.Vote, error) {
 	p := &preparing{x: x, b: b, t: x.m.transactions.byID[b.Transaction], on: &x.staging}
+	if len(b.Loaded) > 0 {
+		return p.load()
+	}
 	if vote, err := p.consider(); vote != nil || err != nil {
 		return vote, err
 	}
@@ -464,7 +467,7 @@ func (p *preparing) stage() (*command.Vote, error) {
 	if p.t != nil {
 		staged += p.t.Bytes
 	}
-	if staged > maxStagedBytes {
+	if staged > maxStagedBytes && len(b.Loaded) == 0 {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"a transaction changes more than %d bytes of one partition", maxStagedBytes)}, nil
 	}

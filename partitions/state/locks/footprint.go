@@ -79,6 +79,10 @@ func (f *Footprint) Of(body command.Body) {
 	case *command.Write:
 		f.write(b)
 	case *command.Prepare:
+		if len(b.Loaded) > 0 {
+			f.load(b)
+			return
+		}
 		ranges := command.LockShared
 		if b.Evaluated != nil && b.Evaluated.Exclusive {
 			ranges = command.LockExclusive
@@ -117,6 +121,17 @@ func (f *Footprint) Of(body command.Body) {
 		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table), command.LockExclusive})
 	case *command.InstallSlots:
 		f.all = true
+	}
+}
+
+// load adds the ranges of a load. Readers wait for them only from its last command on.
+func (f *Footprint) load(b *command.Prepare) {
+	mode := command.LockExclusive
+	if b.More {
+		mode = command.LockLoading
+	}
+	for _, s := range b.Loaded {
+		f.Ranges = append(f.Ranges, Range{s, mode})
 	}
 }
 
