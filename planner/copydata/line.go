@@ -1,6 +1,7 @@
 package copydata
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -75,12 +76,16 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 	}
 }
 
-// plain is how many bytes from i on, of those at hand, neither end a line of text nor escape anything.
+// plainBytes bounds how far plain looks: it is called for each escape.
+const plainBytes = 256
+
+// plain is how many bytes from i on, of the next ones at hand, neither end a line of text nor escape anything.
 func (r *Reader) plain(i int) int {
 	rest := r.buf[min(r.at+i, len(r.buf)):]
-	for n, c := range rest {
-		if c == '\n' || c == '\r' || c == '\\' {
-			return n
+	rest = rest[:min(len(rest), plainBytes)]
+	for _, c := range [...]byte{'\n', '\r', '\\'} {
+		if n := bytes.IndexByte(rest, c); n >= 0 {
+			rest = rest[:n]
 		}
 	}
 	return len(rest)

@@ -1,10 +1,12 @@
 package copydata
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -93,7 +95,8 @@ func (r *Reader) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if ok, err := r.nextLine(ctx); !ok {
 		return nil, false, err
 	}
-	if err := datum.CheckText(string(r.line)); err != nil {
+	if !utf8.Valid(r.line) || bytes.IndexByte(r.line, 0) >= 0 {
+		err := datum.CheckText(string(r.line))
 		r.line = nil
 		return nil, false, err
 	}
@@ -177,6 +180,10 @@ func (r *Reader) fields(use func(i int, value string, null bool) error) error {
 
 // textField reads a field of text: raw is how it was written, r.field what it means.
 func (r *Reader) textField(line []byte) (raw, rest []byte, more bool) {
+	if raw, rest, more = bytes.Cut(line, []byte{r.Delimiter}); bytes.IndexByte(raw, '\\') < 0 {
+		r.field = append(r.field[:0], raw...)
+		return raw, rest, more
+	}
 	r.field = r.field[:0]
 	for i := 0; i < len(line); i++ {
 		c := line[i]
