@@ -23,53 +23,71 @@ func runCopy(r *reporter, o options) {
 		startCluster(r, o, ""),
 	}
 	var data bytes.Buffer
-	payload := strings.Repeat("x", 76) // one statement can write 24 MiB into each partition
+	payload := strings.Repeat("x", 76)
 	for i := range copied {
 		fmt.Fprintf(&data, "%07d\t%07d\t%s\n", i, copied-i, payload)
 	}
-	var in, out [2]time.Duration
+	var best [2][len(copySteps)]time.Duration
 	for round := range o.rounds {
 		for i, s := range systems {
-			from, to, err := copyBoth(s, data.Bytes())
+			took, err := copyBoth(s, data.Bytes())
 			if err != nil {
 				r.Fatalf("%s: %v", s.name, err)
 			}
-			if round == 0 || from < in[i] {
-				in[i] = from
-			}
-			if round == 0 || to < out[i] {
-				out[i] = to
+			for step, d := range took {
+				if round == 0 || d < best[i][step] {
+					best[i][step] = d
+				}
 			}
 		}
 	}
 	fmt.Printf("# COPY of %d rows of about 100 bytes, %d servers each, best of %d\n", copied, o.nodes, o.rounds)
-	fmt.Printf("%-5s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio")
-	fmt.Printf("%-5s %12.0f %12.0f %8.2f\n", "in", ms(in[0]), ms(in[1]), float64(in[0])/float64(in[1]))
-	fmt.Printf("%-5s %12.0f %12.0f %8.2f\n", "out", ms(out[0]), ms(out[1]), float64(out[0])/float64(out[1]))
+	fmt.Printf("%-9s %12s %12s %8s\n", "", "postgres ms", "ssmr ms", "ratio")
+	for step, name := range copySteps {
+		postgres, ssmr := best[0][step], best[1][step]
+		fmt.Printf("%-9s %12.0f %12.0f %8.2f\n", name, ms(postgres), ms(ssmr), float64(postgres)/float64(ssmr))
+	}
 }
 
-// copyBoth copies data into a new table, and all rows out of it.
-func copyBoth(s system, data []byte) (in, out time.Duration, err error) {
+// copySteps are what is measured. Right behind COPY FROM partitions are still putting the rows in their places.
+var copySteps = [...]string{"in", "out", "out later"}
+
+// copyBoth copies data into a new table, and all rows out of it: at once, and when they can be read by their keys.
+func copyBoth(s system, data []byte) (took [len(copySteps)]time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	conn, err := pgconn.Connect(ctx, s.dsn())
 	if err != nil {
-		return 0, 0, err
+		return took, err
 	}
 	defer conn.Close(context.Background())
 	for _, sql := range []string{"DROP TABLE IF EXISTS bench_copy", "CREATE TABLE bench_copy (id bigint PRIMARY KEY, n bigint NOT NULL, payload text NOT NULL)"} {
 		if _, err := conn.Exec(ctx, sql).ReadAll(); err != nil {
-			return 0, 0, err
+			return took, err
 		}
 	}
 	begun := time.Now()
 	if _, err = conn.CopyFrom(ctx, bytes.NewReader(data), "COPY bench_copy FROM STDIN"); err != nil {
-		return 0, 0, err
+		return took, err
 	}
-	in, begun = time.Since(begun), time.Now()
+	took[0] = time.Since(begun)
+	if took[1], err = copyOut(ctx, conn); err != nil {
+		return took, err
+	}
+	for id := range 64 { // some are in each partition
+		if _, err := conn.Exec(ctx, fmt.Sprintf("SELECT n FROM bench_copy WHERE id = %d", id)).ReadAll(); err != nil {
+			return took, err
+		}
+	}
+	took[2], err = copyOut(ctx, conn)
+	return took, err
+}
+
+func copyOut(ctx context.Context, conn *pgconn.PgConn) (time.Duration, error) {
+	begun := time.Now()
 	tag, err := conn.CopyTo(ctx, io.Discard, "COPY bench_copy TO STDOUT")
 	if err == nil && tag.RowsAffected() != copied {
 		err = fmt.Errorf("COPY TO gave %d rows", tag.RowsAffected())
 	}
-	return in, time.Since(begun), err
+	return time.Since(begun), err
 }
