@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/copydata"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -23,16 +24,21 @@ type copyInput struct {
 	client session.Copier
 	copy   *plan.Copy
 	held   memory.Hold
-	blocks [][]byte
-	asked  bool // the client was asked for data
+	blocks [][]byte     // the first of the data
+	space  *spill.Space // nil: there is no disk
+	rest   *spill.Run   // what came behind blocks; nil: nothing
+	asked  bool         // the client was asked for data
 	ended  bool
 	reader *copydata.Reader // of the last start
 	format datum.Format     // of the reader
 	row    memory.Hold      // for the values of the row at hand
 }
 
-// copyBlock is how much of the data is kept together.
-const copyBlock = 64 << 10
+// copyBlock is how much of the data is kept together. What comes behind copyBlocks of them is kept on disk.
+const (
+	copyBlock  = 64 << 10
+	copyBlocks = 16
+)
 
 // copier is the client, if it takes part in COPY.
 func (s *Session) copier() (session.Copier, error) {
@@ -51,6 +57,7 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 			return nil, err
 		}
 		r.input = &copyInput{client: client, held: memory.Hold{Account: r.s.start.Memory}, row: memory.Hold{Account: r.s.start.Memory}}
+		r.input.space = r.s.disk.Space(&r.input.held)
 	}
 	if r.input.asked && !slices.Equal(r.input.copy.Columns, c.Columns) {
 		r.s.fix() // another start would find the same
@@ -65,7 +72,10 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 
 // open reads the rows, from the first.
 func (in *copyInput) open(f *datum.Format) operator.Rows {
-	rows := &copyRows{in: in}
+	rows := &copyRows{in: in, blocks: in.blocks}
+	if in.rest != nil {
+		rows.rest = in.rest.Reader()
+	}
 	in.format = *f
 	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
 	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.more, Reserve: in.held.Add}
@@ -74,9 +84,10 @@ func (in *copyInput) open(f *datum.Format) operator.Rows {
 
 // copyRows reads what was received, and then receives more.
 type copyRows struct {
-	ctx       context.Context // of Next
-	in        *copyInput
-	block, at int
+	ctx    context.Context // of Next
+	in     *copyInput
+	blocks [][]byte      // that are left to be read
+	rest   *spill.Reader // nil: nothing is left there
 }
 
 // Next returns the next row.
@@ -87,44 +98,59 @@ func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 // Close keeps the data for another start.
-func (r *copyRows) Close() { r.in.row.Release() }
-
-func (r *copyRows) more(ctx context.Context) ([]byte, error) {
-	for {
-		if r.block < len(r.in.blocks) {
-			if b := r.in.blocks[r.block][r.at:]; len(b) > 0 {
-				r.at += len(b)
-				return b, nil
-			}
-			if r.block+1 < len(r.in.blocks) {
-				r.block, r.at = r.block+1, 0
-				continue
-			}
-		}
-		if err := r.in.receive(ctx); err != nil {
-			return nil, err
-		}
+func (r *copyRows) Close() {
+	r.in.row.Release()
+	if r.rest != nil {
+		r.rest.Close()
 	}
 }
 
-// receive keeps the next piece that the client sends. The error is io.EOF behind the last.
-func (in *copyInput) receive(ctx context.Context) error {
+// more returns the next piece of the data: what an earlier start has received, and then what the client sends.
+func (r *copyRows) more(ctx context.Context) ([]byte, error) {
+	if len(r.blocks) > 0 {
+		b := r.blocks[0]
+		r.blocks = r.blocks[1:]
+		return b, nil
+	}
+	if r.rest != nil {
+		if b, ok, err := r.rest.Next(); ok || err != nil {
+			return b, err
+		}
+		r.rest.Close()
+		r.rest = nil
+	}
+	return r.in.receive(ctx)
+}
+
+// receive keeps and returns the next piece that the client sends. The error is io.EOF behind the last.
+func (in *copyInput) receive(ctx context.Context) ([]byte, error) {
 	if in.ended {
-		return io.EOF
+		return nil, io.EOF
 	}
 	if !in.asked {
 		in.asked = true
 		if err := in.client.CopyIn(len(in.copy.Columns), in.copy.Options.Binary); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	b, err := in.client.ReadCopy(ctx)
 	if err != nil {
 		in.ended = errors.Is(err, io.EOF)
-		return err
+		return nil, err
+	}
+	return b, in.keep(ctx, b)
+}
+
+func (in *copyInput) keep(ctx context.Context, b []byte) error {
+	if in.rest != nil {
+		return in.rest.Append(b)
 	}
 	last := len(in.blocks) - 1
 	if last < 0 || len(in.blocks[last])+len(b) > cap(in.blocks[last]) {
+		if in.space != nil && (len(in.blocks) == copyBlocks || len(b) > copyBlock*copyBlocks) {
+			in.rest = in.space.Run()
+			return in.rest.Append(b)
+		}
 		size := max(copyBlock, len(b))
 		if err := in.held.Add(ctx, int64(size)); err != nil {
 			return err
@@ -170,7 +196,8 @@ func (in *copyInput) chooseDomain(env *expr.Env) {
 // release forgets the data.
 func (in *copyInput) release() {
 	if in != nil {
-		in.blocks, in.reader = nil, nil
+		in.blocks, in.rest, in.reader = nil, nil, nil
+		in.space.Close()
 		in.held.Release()
 	}
 }

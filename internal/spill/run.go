@@ -116,6 +116,9 @@ func (r *Reader) At() int64 { return r.at }
 // Next returns the next record, which is valid until the next call; false behind the last one
 // that there is so far.
 func (r *Reader) Next() ([]byte, bool, error) {
+	if cap(r.record) > BufferBytes { // many readers may be open
+		r.record = nil
+	}
 	if r.at == r.run.size {
 		return nil, false, nil
 	}

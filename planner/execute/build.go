@@ -108,8 +108,8 @@ func builds(wanted *catalog.Table) bool {
 func (e *Execution) buildOnce(ctx context.Context, wanted *catalog.Change, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	c := &constraints{table: t}
 	for i := range t.Indexes {
-		if own[t.Indexes[i].OID] {
-			c.indexes = append(c.indexes, &t.Indexes[i])
+		if x := &t.Indexes[i]; own[x.OID] && !e.tx.loaded(x.Entries) { // or refill has made the entries
+			c.indexes = append(c.indexes, x)
 		}
 	}
 	for i := range t.ForeignKeys {

@@ -47,6 +47,9 @@ type seenRow struct {
 
 // buildRows looks at all rows that there are.
 func (e *Execution) buildRows(ctx context.Context, c *constraints, told *progress) error {
+	if len(c.indexes)+len(c.keys) == 0 {
+		return nil
+	}
 	t, b := c.table, &building{constraints: c, told: told, columns: c.reads()}
 	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}}
 	scan.Program.Program = keyAnd(t, append(slices.Clip(b.columns), len(t.Columns)+catalog.PartitionColumn,

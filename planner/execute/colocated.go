@@ -49,8 +49,7 @@ func (e *Execution) readsApart(s *plan.Colocated) bool {
 	if e.tx.snapshot != nil {
 		return e.snapshotOf(scan.Table) == nil || slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return e.snapshotOf(t) == nil })
 	}
-	return !e.tx.opts.ReadCommitted || e.tx.print.Wrote(scan.Table.ID) ||
-		slices.ContainsFunc(scan.Joined, func(t *catalog.Table) bool { return e.tx.print.Wrote(t.ID) })
+	return !e.tx.opts.ReadCommitted || e.tx.wrote(scan.Table) || slices.ContainsFunc(scan.Joined, e.tx.wrote)
 }
 
 // Next implements operator.Rows.

@@ -24,23 +24,35 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err := t.checkDeferred(ctx, true); err != nil {
 		return err
 	}
-	if t.ChangesSchema() {
-		if err := t.commitSchema(ctx); err != nil {
-			return err
-		}
-	} else if t.print.Writes() > 0 { // what it has read was of one state
-		ctx, stop := lockTime(ctx, t.lockTime)
-		defer stop()
-		if err := t.commit(ctx); err != nil {
-			return err
-		}
-	} else if err := t.confirmLocks(ctx); err != nil {
+	var err error
+	switch {
+	case t.ChangesSchema():
+		err = t.awaitingLocks(ctx, t.commitSchema)
+	case t.print.Writes() > 0 || !t.loads.none():
+		err = t.awaitingLocks(ctx, t.commit)
+	default: // what it has read was of one state
+		err = t.confirmLocks(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	if len(t.touches) > 0 {
 		t.x.deps.Trace.Touched(t.touches)
 	}
 	return nil
+}
+
+// awaitingLocks calls commit within lock_timeout. Loads take long though they wait for nobody: only their locks have to be got in time.
+func (t *Transaction) awaitingLocks(ctx context.Context, commit func(context.Context) error) error {
+	if t.loads.none() {
+		ctx, stop := lockTime(ctx, t.lockTime)
+		defer stop()
+		return commit(ctx)
+	}
+	if err := t.lockLoads(ctx); err != nil {
+		return err
+	}
+	return commit(ctx)
 }
 
 func (t *Transaction) commit(ctx context.Context) error {
@@ -65,14 +77,19 @@ func (t *Transaction) commit(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		shares = t.relying(shares)
-		votes, err := t.x.deps.Partitions.Transact(ctx, &command.Transaction{
-			Parts: shares, Owner: t.locks.owner,
-		})
+		whole := &command.Transaction{Parts: t.relying(shares), Owner: t.locks.owner}
+		var failed error
+		if !t.loads.none() {
+			t.addLoads(ctx, whole, &failed)
+		}
+		votes, err := t.x.deps.Partitions.Transact(ctx, whole)
+		if failed != nil {
+			return failed
+		}
 		if err != nil {
 			return unanswered(ctx, err)
 		}
-		done, err := p.take(ctx, shares, votes)
+		done, err := p.take(ctx, whole.Parts, votes)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // TestDisk: what does not fit into work_mem goes to disk, is answered as in memory, and is said by EXPLAIN ANALYZE.
@@ -65,5 +70,44 @@ func explained(t *testing.T, f *fixture, sql string) string {
 			return strings.Join(lines, "\n")
 		}
 		lines = append(lines, row[0].Text())
+	}
+}
+
+// TestLoadFollowsLocations: rows that wait on disk for COMMIT get other locations where theirs were given up meanwhile.
+func TestLoadFollowsLocations(t *testing.T) {
+	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 1 << 20 })
+	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.s.Disk = store.Account()
+	tx := f.x.Begin(execute.TransactionOptions{})
+	e, err := f.startIn(t.Context(), "INSERT INTO d SELECT g, g FROM generate_series(1, 5000) g", tx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Close()
+	var table *catalog.Table
+	for _, one := range f.w.Catalog().Tables {
+		if one.Name == "d" {
+			table = one
+		}
+	}
+	for n := range 2500 {
+		id, err := plan.KeyOf(table, []datum.Datum{datum.NewInt(int64(2*n + 1))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.w.Release([]object.ID{id})
+	}
+	if swept := f.w.Sweep(); swept != 2500 || store.Used() == 0 {
+		t.Fatalf("%d locations were given up, %d bytes are on disk", swept, store.Used())
+	}
+	f.w.Floor()
+	if err := tx.Commit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.run("SELECT count(*) FROM d WHERE id IN (1, 2500, 5000)"); got[0] != "3" || store.Used() != 0 {
+		t.Errorf("%s rows, %d bytes are left on disk", got, store.Used())
 	}
 }

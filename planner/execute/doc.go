@@ -139,6 +139,12 @@
 // What a transaction keeps is bounded (TransactionOptions.MaxBytes), and so is the number of
 // its savepoints.
 //
+// # Loads
+//
+// The rows of an INSERT with a source go to Settings.Disk when they become many (load.go), with their entries in global
+// indexes; the statement is a transaction from then on. At its end they are searched for keys that are taken. Commit streams
+// them to the partitions (loads.go). A statement that uses the table before has them read back into the footprint.
+//
 // # MOVE
 //
 // Objects are found at one instant. Up to MaxMoveBatch of them for one partition are one

@@ -188,9 +188,7 @@ const publishedAlone = 1 << 20
 // commitSchema commits a transaction that has changed the schema. Where it has read or written
 // nothing else the oracle decides; otherwise one more object does, which is written with the others.
 func (t *Transaction) commitSchema(ctx context.Context) error {
-	ctx, stop := lockTime(ctx, t.lockTime)
-	defer stop()
-	alone := t.print.Empty() && t.draft.Bytes() <= publishedAlone
+	alone := t.print.Empty() && t.loads.none() && t.draft.Bytes() <= publishedAlone
 	decision, err := t.draft.Prepare(ctx, alone)
 	switch {
 	case err != nil && !alone:

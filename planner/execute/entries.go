@@ -155,7 +155,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 		}
 	}
 	err := w.run(ctx)
-	if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.UniqueViolation {
+	if !duplicates(err) {
 		return err
 	}
 	there, failure := e.find(ctx, n.of, nil, ids, 0)
@@ -168,6 +168,12 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 		}
 	}
 	return err
+}
+
+// duplicates reports whether an error is about a key that is taken.
+func duplicates(err error) bool {
+	failed := pgerror.As(err)
+	return failed != nil && failed.Code == pgerror.UniqueViolation
 }
 
 // rowColumns are those that name an entry's row, if they are not a part of its key.
@@ -187,6 +193,9 @@ func (n *entries) rowColumns() []int {
 func (e *Execution) find(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLock) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
+	}
+	if err := e.tx.readBack(ctx, t); err != nil {
+		return nil, err
 	}
 	ids, err := sorted(ctx, slices.Values(ids), cmp.Compare[object.ID])
 	if err != nil {

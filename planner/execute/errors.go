@@ -196,6 +196,16 @@ func errReadOnly(what string) *pgerror.Error {
 	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
 }
 
+// whyMemory adds to an error about a lack of memory what that is needed for. It returns other errors as they are.
+func whyMemory(err error, why string) error {
+	e := pgerror.As(err)
+	if e == nil || why == "" || e.Code != pgerror.OutOfMemory && e.Code != pgerror.ProgramLimitExceeded {
+		return err
+	}
+	copied := *e
+	return copied.WithDetail("%s %s", e.Detail, why)
+}
+
 func errTooLarge(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
 		WithDetail("A transaction may keep %d kB of what it has read and written.", limit/1024).

@@ -164,20 +164,13 @@ func (e *Execution) carryOut(ctx context.Context) error {
 // alone executes a statement as a transaction. Where what it has read has changed, or it waits in a circle with
 // others, it is started over: its rows are given out when it is committed.
 func (e *Execution) alone(ctx context.Context) (err error) {
-	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
-	e.tx.single, e.tx.lockTime = true, e.settings.LockTimeout
-	end := func() {
-		if e.tx != nil {
-			e.tx.Rollback()
-			e.tx = nil
-		}
-	}
+	e.beginAlone()
 	defer func() {
-		end()
+		e.endAlone()
 		err = withoutLocks(err)
 	}()
 	if err := e.begin(ctx); errors.Is(err, errManyEntries) {
-		end()
+		e.endAlone()
 		if err := e.takeInstant(ctx); err != nil {
 			return err
 		}
@@ -193,6 +186,19 @@ func (e *Execution) alone(ctx context.Context) (err error) {
 		e.rows = kept
 	}
 	return e.tx.Commit(ctx)
+}
+
+// beginAlone gives the statement a transaction of its own; endAlone ends that, unless it was committed.
+func (e *Execution) beginAlone() {
+	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
+	e.tx.single, e.tx.lockTime = true, e.settings.LockTimeout
+}
+
+func (e *Execution) endAlone() {
+	if e.tx != nil {
+		e.tx.Rollback()
+		e.tx = nil
+	}
 }
 
 // hidden computes the hidden parameters, in their order: a subquery may read those before it.

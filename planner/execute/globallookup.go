@@ -19,6 +19,11 @@ var errManyEntries = errors.New("execute: an index has too many entries for a lo
 // objects says which objects an access means. Those that a global index has are looked up by their
 // entries, but by a read that may be old, or while these are deferred. locks says that they will be locked.
 func (e *Execution) objects(a *plan.Access, locks bool) (plan.Objects, error) {
+	if e.tx != nil && !e.tx.loads.none() {
+		if err := e.tx.readBack(e.run.Context(), a.Table); err != nil {
+			return plan.Objects{}, err
+		}
+	}
 	o, err := e.objectsBy(a, locks)
 	for _, other := range a.Or {
 		if err != nil || len(o.Spans) > 0 {

@@ -32,6 +32,9 @@ type insertion struct {
 	notice    string   // why the fall-back has chosen
 	// together has, by group, the rank of the row that the policy is asked about for all of it.
 	together map[object.ID]int
+	// loading has the rows that were made before those in made; nil: they cannot go to disk, and inMemory may say why.
+	loading  *loading
+	inMemory string
 }
 
 // insert executes INSERT: all rows are computed and checked before the first is
@@ -56,10 +59,21 @@ func (in *insertion) insertRows(ctx context.Context) error {
 	}
 	c := e.constraintsOf(n.Table, command.Create, n.Program.Set)
 	in.wide = !n.Table.Placement.Static || e.traces() || c != nil || n.Updates != nil
+	if in.mayLoad(c); in.loading != nil {
+		defer in.loading.close()
+	}
 	if err := in.build(ctx); err != nil {
 		return err
 	}
+	if in.loading.used() {
+		return in.loading.finish(ctx)
+	}
 	defer e.present()()
+	if !n.NewKeys() || c != nil {
+		if err := e.tx.readBack(ctx, n.Table); err != nil {
+			return err
+		}
+	}
 	if c != nil {
 		if err := in.arbitrate(ctx, c); err != nil {
 			return err
@@ -92,32 +106,18 @@ func (in *insertion) write(ctx context.Context, c *constraints) error {
 
 // create places and writes the rows that were made. Partitions tell what constraints want to know, if there are some.
 func (in *insertion) create(ctx context.Context, c *constraints) error {
-	e, n := in.e, in.n
-	ids := make([]object.ID, len(in.made))
-	for i := range in.made {
-		ids[i] = in.made[i].ID
-	}
-	in.prepare(e, n.Table, command.Create, &n.Program, ids)
-	in.cmd.Conflict = n.Conflict
-	for i := range in.items {
-		in.items[i].Row = in.made[i].Row
+	n := in.n
+	if err := in.prepareCreate(ctx); err != nil {
+		return err
 	}
 	in.output.wanted = n.Returning || c != nil
 	if c != nil {
 		c.tell(&in.writing, n.Program.Program)
 	}
-	if !n.Table.Placement.Static {
-		in.placer = in
-	}
 	if n.Conflict == command.ConflictUpdates {
 		in.hearUpdates()
 	}
-	e.facts.resolved(len(ids), 0)
-	e.x.traffic.NoteIDs(n.Table, ids)
-	if len(ids) > 0 {
-		if err := in.findGroups(ctx, ids); err != nil {
-			return err
-		}
+	if len(in.items) > 0 {
 		run := in.run
 		if in.known() {
 			run = in.createNew
@@ -128,6 +128,26 @@ func (in *insertion) create(ctx context.Context, c *constraints) error {
 	}
 	in.remember()
 	return nil
+}
+
+// prepareCreate makes an item of each row that was made, ready to be placed.
+func (in *insertion) prepareCreate(ctx context.Context) error {
+	e, n := in.e, in.n
+	ids := make([]object.ID, len(in.made))
+	for i := range in.made {
+		ids[i] = in.made[i].ID
+	}
+	in.prepare(e, n.Table, command.Create, &n.Program, ids)
+	in.cmd.Conflict = n.Conflict
+	for i := range in.items {
+		in.items[i].Row = in.made[i].Row
+	}
+	if !n.Table.Placement.Static {
+		in.placer = in
+	}
+	e.facts.resolved(len(ids), 0)
+	e.x.traffic.NoteIDs(n.Table, ids)
+	return in.findGroups(ctx, ids)
 }
 
 // known reports whether partitions have nothing to say of the rows before COMMIT: their keys are new, and nobody wants to
@@ -163,7 +183,7 @@ func (in *insertion) createNew(ctx context.Context) error {
 // findGroups has the cache know where the groups of the rows live, so that the policy is asked about
 // new ones only.
 func (in *insertion) findGroups(ctx context.Context, ids []object.ID) error {
-	if !in.table.Grouped() || in.table.Placement.Static {
+	if !in.table.Grouped() || in.table.Placement.Static || len(ids) == 0 {
 		return nil
 	}
 	_, err := in.x.deps.Directory.Locate(ctx, ids)
@@ -263,11 +283,14 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	} else {
 		c.Values = nil
 	}
-	if in.size += size; in.size > in.e.x.cfg.TransactionBytes {
-		return errTooLarge("the statement", in.e.x.cfg.TransactionBytes)
+	in.size, in.made = in.size+size, append(in.made, c)
+	if in.loading != nil {
+		return in.loading.made(ctx, size)
 	}
-	in.made = append(in.made, c)
-	return in.e.held.Add(ctx, size)
+	if in.size > in.e.x.cfg.TransactionBytes {
+		return whyMemory(errTooLarge("the statement", in.e.x.cfg.TransactionBytes), in.inMemory)
+	}
+	return whyMemory(in.e.held.Add(ctx, size), in.inMemory)
 }
 
 // repeated reports whether a row with that id was made before; if not it is made next. Rows mostly come in the order of

@@ -275,13 +275,13 @@ func (w *writing) closedHome(ctx context.Context) error {
 }
 
 // existing looks for objects by their ids.
-func (w *writing) existing(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
-	p := command.Program{Project: withKey(nil, w.table)}
+func (j *job) existing(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
+	p := command.Program{Project: withKey(nil, j.table)}
 	slices.Sort(ids)
 	r := &keyRows{width: len(p.Project), read: command.Read{
-		Table: w.table.ID, Schema: w.table.Version, Program: command.EncodeProgram(&p), Limit: -1, ChunkBytes: w.x.cfg.ChunkBytes,
+		Table: j.table.ID, Schema: j.table.Version, Program: command.EncodeProgram(&p), Limit: -1, ChunkBytes: j.x.cfg.ChunkBytes,
 	}}
-	r.begin(w.x, w.f, w.tx, w.table, ids)
+	r.begin(j.x, j.f, j.tx, j.table, ids)
 	defer r.Close()
 	exist := make(map[object.ID]bool, len(ids))
 	for {
@@ -289,7 +289,7 @@ func (w *writing) existing(ctx context.Context, ids []object.ID) (map[object.ID]
 		if !ok {
 			return exist, err
 		}
-		id, err := plan.KeyOf(w.table, key)
+		id, err := plan.KeyOf(j.table, key)
 		if err != nil {
 			return nil, err
 		}

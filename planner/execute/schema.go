@@ -192,7 +192,7 @@ func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *ca
 			return err
 		}
 	}
-	if e.tx != nil {
+	if e.tx != nil && !a.Spec.Rekeyed { // rows that were inserted anew were tested then
 		list, err := command.Violations(t, &a.Spec)
 		if err != nil {
 			return err

@@ -74,6 +74,8 @@ type Transaction struct {
 	modes         constraintModes
 	savedModes    []constraintModes // for each savepoint
 
+	loads loads
+
 	touches []Touch     // for Trace
 	held    memory.Hold // of print
 	events  notify.Events
@@ -126,6 +128,7 @@ func (t *Transaction) end() {
 	t.Unlock()
 	t.print, t.touches = footprint.New(t.opts.MaxBytes), nil
 	t.deferred, t.deferredBytes = nil, 0
+	t.loads.close()
 	t.held.Release()
 	t.events.Memory.Release()
 }
@@ -169,6 +172,7 @@ func (t *Transaction) RollbackTo(name string) error {
 		return errNoSavepoint(name)
 	}
 	t.unlockSince(t.print.Savepoints())
+	t.loads.rollbackTo(t.print.Savepoints())
 	t.savedModes = t.savedModes[:t.print.Savepoints()]
 	t.modes = t.savedModes[len(t.savedModes)-1]
 	t.backToMark()
@@ -184,6 +188,7 @@ func (t *Transaction) Release(name string) error {
 	}
 	t.locks.savepoints = t.locks.savepoints[:t.print.Savepoints()]
 	t.marks = t.marks[:t.print.Savepoints()]
+	t.loads.release(t.print.Savepoints())
 	t.savedModes = t.savedModes[:t.print.Savepoints()]
 	t.events.Release(t.print.Savepoints())
 	return nil
@@ -196,7 +201,7 @@ func errNoSavepoint(name string) error {
 // Empty reports whether the transaction has neither read nor written nor locked
 // anything: SET TRANSACTION is allowed.
 func (t *Transaction) Empty() bool {
-	return t.print.Empty() && len(t.locks.grants) == 0 && t.snapshot == nil && t.draft == nil
+	return t.print.Empty() && t.loads.none() && len(t.locks.grants) == 0 && t.snapshot == nil && t.draft == nil
 }
 
 // ReadOnly reports whether it may not write; SetReadOnly changes that.
@@ -274,10 +279,11 @@ func (t *Transaction) keep(ctx context.Context) error {
 
 // bytes is about what the transaction keeps.
 func (t *Transaction) bytes() int64 {
-	if t.draft == nil {
-		return t.print.Bytes() + t.deferredBytes
+	bytes := t.print.Bytes() + t.deferredBytes + t.loads.bytes
+	if t.draft != nil {
+		bytes += t.draft.Bytes()
 	}
-	return t.print.Bytes() + t.deferredBytes + t.draft.Bytes()
+	return bytes
 }
 
 func (t *Transaction) full() error {

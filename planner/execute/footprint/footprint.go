@@ -217,11 +217,17 @@ func (f *Footprint) Own(id object.ID) (*Object, bool) {
 // Create notes that the transaction creates an object that nobody else can know of. It was not read: only COMMIT checks
 // that it does not exist.
 func (f *Footprint) Create(id object.ID, at Place, row []byte) {
+	f.add(id, at)
+	f.Write(id, command.EffectPut, row)
+}
+
+// add adds an object that was not read.
+func (f *Footprint) add(id object.ID, at Place) *Object {
 	o := &Object{ID: id, Place: at}
 	set(&f.objects, id, o)
 	f.order = append(f.order, o)
 	f.bytes += objectBytes + int64(len(id))
-	f.Write(id, command.EffectPut, row)
+	return o
 }
 
 // Write notes what the transaction does to an object that it has read. An object that
@@ -236,18 +242,23 @@ func (f *Footprint) Write(id object.ID, kind command.EffectKind, row []byte) {
 		f.journal = append(f.journal, undo{o, o.Kind, o.Row, o.turn})
 		f.bytes += undoBytes + int64(len(o.Row))
 	}
-	w := f.written[id.Table()]
-	if w == nil {
-		w = &writtenTable{}
-		set(&f.written, id.Table(), w)
-	}
-	if !o.listed {
-		o.listed = true
-		w.list = append(w.list, o)
-	}
+	f.list(o)
 	f.set(o, kind, row)
 	f.turn++
 	o.turn = f.turn
+}
+
+// list puts an object among the written ones of its table.
+func (f *Footprint) list(o *Object) {
+	if o.listed {
+		return
+	}
+	w := f.written[o.ID.Table()]
+	if w == nil {
+		w = &writtenTable{}
+		set(&f.written, o.ID.Table(), w)
+	}
+	o.listed, w.list = true, append(w.list, o)
 }
 
 // Turn is a moment between two calls of Write.

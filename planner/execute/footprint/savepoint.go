@@ -1,6 +1,11 @@
 package footprint
 
-import "github.com/ssmr/ssmr/internal/command"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
 
 // undo is what an object was before a write.
 type undo struct {
@@ -57,6 +62,44 @@ func (f *Footprint) RollbackTo(name string) bool {
 	f.drop(i + 1)
 	return true
 }
+
+// Created is an object that the transaction has created, and has kept elsewhere so far.
+type Created struct {
+	ID  object.ID
+	At  object.Location
+	Row []byte
+}
+
+// Backdate is Create of objects as of a time when there were so many savepoints: those made since do not take them back.
+// Objects that the transaction has written stay as they are.
+func (f *Footprint) Backdate(savepoints int, created []Created) {
+	var undos []undo
+	for _, c := range created {
+		o := f.objects[c.ID]
+		if o == nil {
+			o = f.add(c.ID, Place{Location: c.At})
+		} else if o.Kind != command.EffectNone {
+			continue
+		} else if c.At.Version > o.Version || o.Partition == 0 {
+			f.locate(o, Place{Location: c.At}, false)
+		}
+		if savepoints > 0 {
+			undos = append(undos, undo{object: o})
+		}
+		f.list(o)
+		f.set(o, command.EffectPut, c.Row)
+	}
+	at := len(f.journal)
+	for i := len(f.points) - 1; i >= savepoints; i-- {
+		at = f.points[i].at
+		f.points[i].at += len(undos)
+	}
+	f.journal = slices.Insert(f.journal, at, undos...)
+	f.bytes += undoBytes * int64(len(undos))
+}
+
+// CreatedBytes is about what Backdate keeps for each object, beside its id and row.
+const CreatedBytes = objectBytes + undoBytes
 
 // Release forgets the newest savepoint of a name, and those behind it. It reports
 // whether there is such a one.

@@ -175,6 +175,12 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 	if ctx.Err() != nil {
 		return nil, pgerror.New(pgerror.SerializationFailure, "not sent")
 	}
+	if t.Load != nil {
+		var err error
+		if t, err = w.withLoad(t); err != nil {
+			return nil, err
+		}
+	}
 	var writes []*command.Write
 	var ids []object.ID
 	for i, s := range t.Parts {
@@ -219,6 +225,25 @@ func (w *World) Transact(ctx context.Context, t *command.Transaction) ([]*comman
 		return nil, err
 	}
 	return votes, nil
+}
+
+// withLoad returns a transaction whose parts have the objects of its load, too.
+func (w *World) withLoad(t *command.Transaction) (*command.Transaction, error) {
+	whole := &command.Transaction{Parts: slices.Clone(t.Parts), Owner: t.Owner}
+	return whole, t.Load.Stream(func(parts []command.Share) ([]*command.Vote, error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		votes := make([]*command.Vote, len(parts))
+		for i, s := range parts {
+			votes[i] = &command.Vote{}
+			if votes[i].Refusal, votes[i].Conflict = w.check(w.partition(s.Partition), &s.Part); !votes[i].Yes() {
+				continue
+			}
+			to := &whole.Parts[slices.IndexFunc(whole.Parts, func(o command.Share) bool { return o.Partition == s.Partition })].Part
+			to.Tables, to.Effects = slices.Concat(to.Tables, s.Part.Tables), slices.Concat(to.Effects, s.Part.Effects)
+		}
+		return votes, nil
+	})
 }
 
 // Found is execute.Founder, which Dependencies leaves out.

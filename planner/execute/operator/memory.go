@@ -84,15 +84,15 @@ type room struct {
 
 func (r *Runtime) room(width int) (room, error) {
 	out := room{memory: r.Memory("A row")}
-	if err := out.memory.Take(r.context(), int64(width)*datum.SlotBytes); err != nil {
+	if err := out.memory.Take(r.Context(), int64(width)*datum.SlotBytes); err != nil {
 		return out, err
 	}
 	out.row = make([]datum.Datum, width)
 	return out, nil
 }
 
-// context is that of the execution, for what is not given one.
-func (r *Runtime) context() context.Context {
+// Context is that of the execution, for what is not given one.
+func (r *Runtime) Context() context.Context {
 	if ctx, ok := r.Env.Interrupt.(context.Context); ok {
 		return ctx
 	}

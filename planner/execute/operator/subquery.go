@@ -44,7 +44,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		}
 		q.answers.add(r, once.value)
 		if size := once.value.MemoryBytes(); size > smallValue {
-			err = r.Values.Add(r.context(), size)
+			err = r.Values.Add(r.Context(), size)
 		}
 		return once.value, err
 	}
@@ -57,7 +57,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if q.set != nil {
 			size += int64(len(r.Env.Params)) * datum.SlotBytes
 		}
-		if err := kept.hold(r.context(), size); err != nil {
+		if err := kept.hold(r.Context(), size); err != nil {
 			return datum.Datum{}, err
 		}
 		q.known = true
@@ -73,7 +73,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 // ownParams copies the parameters for a part of the plan that gives some other values: partitions may still have what was
 // sent before. A plan with thousands of such parts has thousands of parameters.
 func (r *Runtime) ownParams(m *Memory) ([]datum.Datum, error) {
-	if err := m.hold(r.context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
+	if err := m.hold(r.Context(), int64(len(r.Env.Params))*datum.SlotBytes); err != nil {
 		return nil, err
 	}
 	return slices.Clone(r.Env.Params), nil
@@ -104,7 +104,7 @@ func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subquery) error
 		defer r.Values.TakeOver(&outer)
 	}
 	defer r.Values.Release()
-	ctx := r.context()
+	ctx := r.Context()
 	rows, err := r.Open(s.Stage)
 	if err != nil {
 		return err

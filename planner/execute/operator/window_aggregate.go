@@ -94,7 +94,7 @@ func (w *windowAggregate) growing(to int) (datum.Datum, error) {
 
 // hold counts what is kept beside the partition's rows.
 func (w *windowAggregate) hold(size int64) error {
-	err := w.memory.Need(w.run.context(), size-w.size)
+	err := w.memory.Need(w.run.Context(), size-w.size)
 	if err == nil {
 		w.size = size
 	}

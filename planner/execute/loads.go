@@ -1,0 +1,266 @@
+package execute
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+)
+
+// load is objects that a statement has created, and that wait on disk for COMMIT. No id is in two loads. Where the footprint
+// has written one of them, that counts. Whatever reads or writes the table calls readBack first.
+type load struct {
+	table      object.TableID
+	of         *catalog.Table // of the objects: table, or the entries of one of its indexes
+	rows       *spilled.Rows
+	savepoints int // that it lies behind
+}
+
+// loads are those of a transaction.
+type loads struct {
+	space *spill.Space // nil before the first
+	list  []*load
+	bytes int64 // of memory
+}
+
+// begin makes a load that is empty, and not in the list.
+func (l *loads) begin(disk *spill.Account, table, of *catalog.Table) *load {
+	if l.space == nil {
+		l.space = disk.Space(nil) // its buffers are counted with the rows
+	}
+	return &load{table: table.ID, of: of, rows: spilled.New(l.space)}
+}
+
+func (l *loads) none() bool { return len(l.list) == 0 }
+
+// drop removes some loads.
+func (l *loads) drop(which func(*load) bool) {
+	l.list = slices.DeleteFunc(l.list, func(one *load) bool {
+		if !which(one) {
+			return false
+		}
+		l.bytes -= one.rows.Memory()
+		one.rows.Release()
+		return true
+	})
+}
+
+// rollbackTo drops the loads behind the newest of so many savepoints.
+func (l *loads) rollbackTo(savepoints int) {
+	l.drop(func(one *load) bool { return one.savepoints >= savepoints })
+}
+
+// release notes that so many savepoints are left.
+func (l *loads) release(savepoints int) {
+	for _, one := range l.list {
+		one.savepoints = min(one.savepoints, savepoints)
+	}
+}
+
+func (l *loads) close() {
+	l.space.Close()
+	*l = loads{}
+}
+
+// byTable are the rows of the loads, by the table of their objects.
+func (l *loads) byTable() map[object.TableID][]*spilled.Rows {
+	sets := make(map[object.TableID][]*spilled.Rows)
+	for _, one := range l.list {
+		if one.rows.Count() > 0 {
+			sets[one.of.ID] = append(sets[one.of.ID], one.rows)
+		}
+	}
+	return sets
+}
+
+// spans has a range for each table, which contains its loads; ascending.
+func (l *loads) spans() (spans []command.Span) {
+	sets := l.byTable()
+	for _, table := range slices.Sorted(maps.Keys(sets)) {
+		var span command.Span
+		for _, rows := range sets[table] {
+			span = spilled.Cover(span, rows.Span())
+		}
+		spans = append(spans, span)
+	}
+	return spans
+}
+
+// addLoaded takes over the loads of a statement.
+func (t *Transaction) addLoaded(ctx context.Context, list []*load) error {
+	for _, one := range list {
+		one.savepoints = t.print.Savepoints()
+		t.loads.list, t.loads.bytes = append(t.loads.list, one), t.loads.bytes+one.rows.Memory()
+	}
+	for _, one := range list {
+		if !t.print.Use(one.of) {
+			return t.fail(errTableChanged(one.of.Name))
+		}
+	}
+	if list[0].rows.Count() == 0 {
+		t.loads.drop(func(one *load) bool { return slices.Contains(list, one) })
+	}
+	return t.keep(ctx)
+}
+
+// loaded reports whether there is a load of the objects of a table. t may be nil.
+func (t *Transaction) loaded(table object.TableID) bool {
+	return t != nil && slices.ContainsFunc(t.loads.list, func(one *load) bool { return one.of.ID == table })
+}
+
+// wrote reports whether objects of a table may have been written.
+func (t *Transaction) wrote(table *catalog.Table) bool {
+	return t.print.Wrote(table.ID) || t.loaded(table.ID)
+}
+
+// readBack moves the loads of a table and of its indexes into the footprint, where statements see them. t may be nil.
+func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error {
+	if t == nil || t.loads.none() {
+		return nil
+	}
+	wanted := func(one *load) bool { return one.table == table.ID || one.of.ID == table.ID }
+	bytes := t.bytes()
+	for _, one := range t.loads.list {
+		if wanted(one) {
+			bytes += one.rows.Size() + one.rows.Count()*footprint.CreatedBytes
+		}
+	}
+	if !slices.ContainsFunc(t.loads.list, wanted) {
+		return nil
+	}
+	why := "The rows that were loaded into table \"" + table.Name + "\" have to be in memory when the transaction uses it again: commit before."
+	if bytes > t.print.Max() {
+		return whyMemory(errTooLarge("the transaction", t.print.Max()), why)
+	}
+	if err := t.held.Set(ctx, bytes); err != nil {
+		return whyMemory(err, why)
+	}
+	for _, one := range t.loads.list {
+		if !wanted(one) {
+			continue
+		}
+		err := spilled.Each(ctx, []*spilled.Rows{one.rows}, func(rows []spilled.Row) error {
+			t.print.Backdate(one.savepoints, rows)
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	t.loads.drop(wanted)
+	return nil
+}
+
+// batchBytes is about the memory that a batch of a load takes on its way to the partitions.
+const batchBytes = 4 << 20
+
+// lockLoads locks the ranges of the loads, as LOCK TABLE would, and takes the memory to send them.
+func (t *Transaction) lockLoads(ctx context.Context) error {
+	var parts []object.PartitionID
+	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+		parts = append(parts, p.ID)
+	}
+	slices.Sort(parts)
+	if err := t.lockRanges(ctx, parts, t.loads.spans(), command.Create.WriteLock()); err != nil {
+		return err
+	}
+	return t.held.Set(ctx, t.bytes()+batchBytes)
+}
+
+// addLoads adds the loads to what is committed: all partitions take part. Where they cannot be staged for
+// another reason than that a partition does not answer, failed is set.
+func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, failed *error) {
+	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+		if !slices.ContainsFunc(whole.Parts, func(s command.Share) bool { return s.Partition == p.ID }) {
+			whole.Parts = append(whole.Parts, command.Share{Partition: p.ID})
+		}
+	}
+	for table := range t.loads.byTable() { // a partition cannot be given a descriptor once the load's range is locked
+		version := command.TableVersion{Table: table, Schema: t.print.Table(table).Version}
+		for i := range whole.Parts {
+			if part := &whole.Parts[i].Part; !slices.Contains(part.Tables, version) {
+				part.Tables = append(part.Tables, version)
+			}
+		}
+	}
+	whole.Load = &command.Load{Spans: t.loads.spans(), Stream: func(stage command.Stage) error {
+		var lost error
+		err := t.stream(ctx, func(parts []command.Share) (votes []*command.Vote, _ error) {
+			votes, lost = stage(parts)
+			return votes, lost
+		})
+		if lost == nil {
+			*failed = err
+		}
+		return err
+	}}
+}
+
+// stream has all loads staged.
+func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
+	var room []footprint.Object
+	var objects []*footprint.Object
+	for _, sets := range t.loads.byTable() {
+		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
+			room, objects = slices.Grow(room[:0], len(rows)), objects[:0]
+			for _, r := range rows {
+				if _, own := t.print.Own(r.ID); !own {
+					room = append(room, footprint.Object{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row})
+					objects = append(objects, &room[len(room)-1])
+				}
+			}
+			return t.stage(ctx, objects, stage)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stage has new objects of one table staged where they are to live.
+func (t *Transaction) stage(ctx context.Context, objects []*footprint.Object, stage command.Stage) error {
+	p, err := t.propose(ctx, nil, objects, nil, true)
+	if err != nil || len(objects) == 0 {
+		return err
+	}
+	for {
+		if err := p.place(ctx); err != nil {
+			return err
+		}
+		shares, err := p.shares(ctx)
+		if err != nil {
+			return err
+		}
+		votes, err := stage(shares)
+		if err != nil || !slices.ContainsFunc(votes, func(v *command.Vote) bool { return !v.Yes() }) {
+			return err
+		}
+		for i, v := range votes {
+			if v.Yes() {
+				p.tables[0].leaveOut(shares[i].Partition)
+			}
+		}
+		if _, err := p.take(ctx, shares, votes); err != nil {
+			return err
+		}
+	}
+}
+
+// leaveOut removes the objects of a partition.
+func (b *proposed) leaveOut(p object.PartitionID) {
+	n := 0
+	for i := range b.items {
+		if b.items[i].part != p {
+			b.items[n], b.objects[n] = b.items[i], b.objects[i]
+			n++
+		}
+	}
+	b.items, b.objects = b.items[:n], b.objects[:n]
+}

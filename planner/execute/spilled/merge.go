@@ -1,0 +1,124 @@
+package spilled
+
+import (
+	"container/heap"
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/spill"
+)
+
+// A batch ends with the row that makes it one of so many rows or bytes.
+const (
+	batchRows  = 4096
+	batchBytes = 1 << 20
+)
+
+// Each calls use with all rows of some sets, ascending by id, batch after batch. use may change the slice, and keep the rows in it.
+func Each(ctx context.Context, sets []*Rows, use func([]Row) error) error {
+	var runs []*run
+	for _, s := range sets {
+		runs = append(runs, s.runs...)
+	}
+	return merge(ctx, runs, use)
+}
+
+func merge(ctx context.Context, runs []*run, use func([]Row) error) error {
+	var inputs mergeHeap
+	for _, r := range runs {
+		in := &mergeInput{reader: r.Reader()}
+		defer in.reader.Close()
+		if ok, err := in.advance(); err != nil {
+			return err
+		} else if ok {
+			inputs = append(inputs, in)
+		}
+	}
+	heap.Init(&inputs)
+	var batch []Row
+	for len(inputs) > 0 {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		var err error
+		if batch, err = inputs.take(batch[:0]); err != nil {
+			return err
+		}
+		if err := use(batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeInput is a run that is being read.
+type mergeInput struct {
+	reader *spill.Reader
+	next   Row // without its row, which the reader stands before
+}
+
+var errDamaged = errors.New("spilled: a temporary file is damaged")
+
+// advance reads the next id; false at the end.
+func (in *mergeInput) advance() (bool, error) {
+	head, ok, err := in.reader.Next()
+	if !ok {
+		return false, err
+	}
+	partition, n := binary.Uvarint(head)
+	version, m := binary.Uvarint(head[max(n, 0):])
+	if n <= 0 || m <= 0 {
+		return false, errDamaged
+	}
+	in.next = Row{ID: object.ID(head[n+m:]), At: object.Location{Partition: object.PartitionID(partition), Version: object.LocationVersion(version)}}
+	return true, nil
+}
+
+// mergeHeap has the input with the least id on top.
+type mergeHeap []*mergeInput
+
+// take appends the next batch.
+func (h *mergeHeap) take(batch []Row) ([]Row, error) {
+	var room []byte
+	for bytes := 0; len(*h) > 0 && len(batch) < batchRows && bytes < batchBytes; {
+		in := (*h)[0]
+		row, ok, err := in.reader.Next()
+		if err != nil {
+			return nil, err
+		} else if !ok {
+			return nil, errDamaged
+		}
+		if len(row) > cap(room)-len(room) {
+			room = make([]byte, 0, max(len(row), spill.BufferBytes))
+		}
+		room = append(room, row...)
+		in.next.Row = room[len(room)-len(row) : len(room) : len(room)]
+		batch, bytes = append(batch, in.next), bytes+len(in.next.ID)+len(row)
+		in.next.Row = nil
+		switch ok, err := in.advance(); {
+		case err != nil:
+			return nil, err
+		case ok:
+			heap.Fix(h, 0)
+		default:
+			heap.Pop(h)
+		}
+	}
+	return batch, nil
+}
+
+func (h mergeHeap) Len() int           { return len(h) }
+func (h mergeHeap) Less(i, j int) bool { return h[i].next.ID < h[j].next.ID }
+func (h mergeHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+
+// Push and Pop implement heap.Interface.
+func (h *mergeHeap) Push(x any) { *h = append(*h, x.(*mergeInput)) }
+
+// Pop is part of heap.Interface.
+func (h *mergeHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}

@@ -1,0 +1,57 @@
+package spilled
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/spill"
+)
+
+// TestOrder: rows come back whole and in order, and the runs stay few however many were written.
+func TestOrder(t *testing.T) {
+	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	space := store.Account().Space(nil)
+	defer space.Close()
+	row := func(n int) Row {
+		r := Row{ID: object.ID(fmt.Sprintf("%06d", n)), At: object.Location{Partition: object.PartitionID(n % 5), Version: object.LocationVersion(n)}}
+		if r.Row = []byte(r.ID); n%1000 == 0 {
+			r.Row = []byte(strings.Repeat("x", 3*spill.BufferBytes))
+		}
+		return r
+	}
+	const adds, each = fanIn*fanIn + 100, 10
+	sets, order := []*Rows{New(space), New(space)}, rand.Perm(adds*each)
+	for i := range adds {
+		var mixed, ascending []Row
+		for n := i * each; n < (i+1)*each; n++ {
+			mixed, ascending = append(mixed, row(2*order[n])), append(ascending, row(2*n+1))
+		}
+		for n, rows := range [][]Row{mixed, ascending} {
+			if err := sets[n].Add(t.Context(), rows); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if len(sets[0].runs) > 2*fanIn || sets[0].Ascending() || len(sets[1].runs) != 1 || !sets[1].Ascending() {
+		t.Errorf("%d and %d runs", len(sets[0].runs), len(sets[1].runs))
+	}
+	next := 0
+	err = Each(t.Context(), sets, func(rows []Row) error {
+		for _, got := range rows {
+			if want := row(next); got.ID != want.ID || got.At != want.At || string(got.Row) != string(want.Row) || !sets[next%2].Span().Has(got.ID) {
+				return fmt.Errorf("row %d is %s at %v, with %d bytes", next, got.ID, got.At, len(got.Row))
+			}
+			next++
+		}
+		return nil
+	})
+	if err != nil || next != 2*adds*each {
+		t.Errorf("%d rows, %v", next, err)
+	}
+}

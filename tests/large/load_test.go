@@ -1,0 +1,254 @@
+package large
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// With smallTransactions a statement's rows go to disk from about 1,000 on, and a transaction has room for about 5,000.
+var smallTransactions = []string{"--limits-transaction", "2MiB"}
+
+// loader is a client that copies rows of (id, name, parent).
+type loader struct {
+	t    *testing.T
+	conn *pgx.Conn
+}
+
+// lines are the rows with ids from first on, in no order, and then more.
+func lines(first, count int, more string) io.Reader {
+	r, pipe := io.Pipe()
+	go func() {
+		w := bufio.NewWriter(pipe)
+		for i := range count {
+			id := first + i*7919%count
+			fmt.Fprintf(w, "%d\tname %d\t%d\n", id, id, id%10)
+		}
+		_, _ = w.WriteString(more)
+		pipe.CloseWithError(w.Flush())
+	}()
+	return r
+}
+
+func (l loader) copy(table string, data io.Reader) error {
+	_, err := l.conn.PgConn().CopyFrom(harness.Bounded(l.t), data, "COPY "+table+" (id, name, parent) FROM STDIN")
+	return err
+}
+
+// loads copies rows, and holds that the error has a text; empty: there is none.
+func (l loader) loads(table string, first, count int, more, want string) {
+	l.t.Helper()
+	l.ends(fmt.Sprintf("%d rows from %d and %q into %s", count, first, more, table), l.copy(table, lines(first, count, more)), want)
+}
+
+// does is loads of a statement.
+func (l loader) does(sql, want string) {
+	l.t.Helper()
+	_, err := l.conn.Exec(harness.Bounded(l.t), sql)
+	l.ends(sql, err, want)
+}
+
+func (l loader) ends(what string, err error, want string) {
+	l.t.Helper()
+	got := fmt.Sprint(err)
+	if e := (*pgconn.PgError)(nil); errors.As(err, &e) {
+		got += " " + e.Detail + " " + e.Hint
+	}
+	if (err == nil) != (want == "") || !strings.Contains(got, want) {
+		l.t.Fatalf("%s: %s, want %q", what, got, want)
+	}
+}
+
+func (l loader) finds(query string, want int) {
+	l.t.Helper()
+	var got int
+	if err := l.conn.QueryRow(harness.Bounded(l.t), query).Scan(&got); err != nil || got != want {
+		l.t.Fatalf("%s: %d, %v; want %d", query, got, err, want)
+	}
+}
+
+func newLoader(t *testing.T, node *harness.Node) loader { return loader{t, harness.Connect(t, node)} }
+
+// TestLoad holds that COPY takes more rows than a transaction may keep in memory, all or none, whatever the table's constraints and placement.
+func TestLoad(t *testing.T) {
+	node := harness.Start(t, 1, smallTransactions...).Nodes[0]
+	newLoader(t, node).does("CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(0, 9)", "")
+	const rows = 8000
+	for table, rest := range map[string]string{
+		"hashed":  "PRIMARY KEY (id))",
+		"placed":  "PRIMARY KEY (id)) WITH (placement = 'least_loaded')",
+		"grouped": "PRIMARY KEY (parent, id)) WITH (placement = 'least_loaded', 'placement.group' = 'parent')",
+	} {
+		t.Run(table, func(t *testing.T) {
+			l := newLoader(t, node)
+			l.does("CREATE TABLE "+table+" (id int, name text UNIQUE, parent int REFERENCES parent, n serial, d int DEFAULT 7, "+rest, "")
+			l.does("CREATE INDEX ON "+table+" (n)", "")
+			l.loads(table, 0, rows, "", "")
+			l.finds("SELECT max(n) FROM "+table, rows)
+			l.loads(table, rows, rows, "x\ty\t1\n", "22P02")
+			l.loads(table, rows, rows, "8000\tother\t0\n", "8000) already exists")
+			l.loads(table, rows, rows, "10\tother\t0\n", "10) already exists")
+			l.loads(table, rows, rows, "-1\tname 8000\t0\n", "(name)=(name 8000) already exists")
+			l.loads(table, rows, rows, "-1\tname 10\t0\n", "(name)=(name 10) already exists")
+			l.loads(table, rows, rows, "-1\tother\t10\n", "23503")
+			l.finds("SELECT count(*) FROM "+table, rows)
+			l.loads(table, rows, rows, "-1\tother\t0\n", "")
+			l.finds("SELECT sum(d) FROM "+table, 7*(2*rows+1))
+			l.finds("SELECT id FROM "+table+" WHERE name = 'name 12345'", 12345)
+			l.finds("SELECT id FROM "+table+" WHERE n = 1", 0)
+			l.does("INSERT INTO "+table+" VALUES (-2, 'name 9000', 0)", "23505")
+		})
+	}
+}
+
+// TestLoadInTransaction holds that rows on disk are a part of their transaction like any others.
+func TestLoadInTransaction(t *testing.T) {
+	node := harness.Start(t, 1, smallTransactions...).Nodes[0]
+	l, other := newLoader(t, node), newLoader(t, node)
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text UNIQUE, parent int)", "")
+	l.does("CREATE TABLE child (id int REFERENCES t ON DELETE CASCADE); INSERT INTO t VALUES (1, 'name 1'), (2, 'name 2')", "")
+
+	l.does("BEGIN; SELECT count(*) FROM t; DELETE FROM t WHERE id <= 2", "")
+	l.loads("t", 0, 8000, "", "")
+	l.does("SAVEPOINT s", "")
+	l.loads("t", 8000, 8000, "", "")
+	l.loads("t", 16000, 10, "77\tother\t0\n", "(id)=(77) already exists")
+	l.does("ROLLBACK TO s", "")
+	l.does("SELECT * FROM t", "commit before")
+	l.does("ROLLBACK TO s", "")
+	l.loads("t", 8000, 10, "", "")
+	other.finds("SELECT count(*) FROM t", 2)
+	l.does("COMMIT", "")
+	other.finds("SELECT count(*) FROM t WHERE name = 'name ' || id AND parent = id % 10", 8010)
+
+	// What is read back is not taken back by a savepoint that was made since.
+	l.does("BEGIN; TRUNCATE t, child; SAVEPOINT before", "")
+	l.loads("t", 0, 1500, "", "")
+	l.does("SAVEPOINT behind; INSERT INTO child VALUES (5); DELETE FROM t WHERE name = 'name 5'", "")
+	l.finds("SELECT count(*) FROM t", 1499)
+	l.does("ROLLBACK TO behind", "")
+	l.finds("SELECT count(*) FROM t", 1500)
+	l.does("ROLLBACK TO before", "")
+	l.finds("SELECT count(*) FROM t", 0)
+	l.does("COMMIT", "")
+
+	l.does("BEGIN", "")
+	l.loads("t", 0, 8000, "", "")
+	l.does("ALTER TABLE t ADD d int DEFAULT 1; COMMIT", "")
+	l.finds("SELECT sum(d) FROM t", 8000)
+	l.does("TRUNCATE t, child", "")
+
+	// Who creates one of its keys meanwhile is first.
+	l.does("BEGIN", "")
+	l.loads("t", 0, 8000, "", "")
+	other.does("INSERT INTO t VALUES (7999, 'first')", "")
+	l.does("COMMIT", "40001")
+	other.finds("SELECT count(*) FROM t", 1)
+	other.does("INSERT INTO t VALUES (1, 'name 1')", "")
+}
+
+// TestRestore does what pg_dump writes for a table that is larger than a transaction's memory.
+func TestRestore(t *testing.T) {
+	l := newLoader(t, harness.Start(t, 1, smallTransactions...).Nodes[0])
+	l.does("CREATE TABLE t (id int, name text, parent int)", "")
+	l.loads("t", 0, 10_000, "", "")
+	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_name_key UNIQUE (name)", "")
+	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_pkey PRIMARY KEY (id)", "")
+	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_fkey FOREIGN KEY (parent) REFERENCES t (id)", "")
+	l.loads("t", 10_000, 10_000, "", "a foreign key to itself")
+	l.finds("SELECT id FROM t WHERE name = 'name 9999'", 9999)
+	l.does("INSERT INTO t VALUES (-1, 'name 17')", "23505")
+	l.does("CREATE TABLE u AS SELECT * FROM t", "")
+	l.finds("SELECT count(*) FROM t JOIN u USING (id, name)", 10_000)
+}
+
+// TestLoadByAlter holds that more rows get other keys than a transaction may keep in memory.
+func TestLoadByAlter(t *testing.T) {
+	l := newLoader(t, harness.Start(t, 1, smallTransactions...).Nodes[0])
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text UNIQUE, parent int); CREATE INDEX ON t (parent)", "")
+	l.loads("t", 0, 10_000, "", "")
+	l.does("ALTER TABLE t ALTER id TYPE bigint USING id % 9999", "23505")
+	l.does("ALTER TABLE t ALTER id TYPE bigint, ADD CHECK (id < 9999)", "23514")
+	l.does("ALTER TABLE t ALTER id TYPE bigint USING id + 1, ALTER name SET NOT NULL", "")
+	l.finds("SELECT id FROM t WHERE name = 'name 9999'", 10_000)
+	l.finds("SELECT count(*) FROM t WHERE parent = 3", 1000)
+	l.does("INSERT INTO t VALUES (-1, 'name 17')", "23505")
+}
+
+// TestLoadStartsOver holds that a COPY whose table is changed under it reads its data once more, from disk.
+func TestLoadStartsOver(t *testing.T) {
+	node := harness.Start(t, 1, smallTransactions...).Nodes[0]
+	l, other := newLoader(t, node), newLoader(t, node)
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
+	alter := readerFunc(func([]byte) (int, error) {
+		for copying := false; !copying; {
+			const query = "SELECT count(*) > 0 FROM pg_stat_activity WHERE query LIKE 'COPY%'"
+			if err := other.conn.QueryRow(context.Background(), query).Scan(&copying); err != nil {
+				return 0, err
+			}
+		}
+		_, err := other.conn.Exec(context.Background(), "ALTER TABLE t ADD d int DEFAULT 1")
+		return 0, cmp.Or(err, io.EOF)
+	})
+	l.ends("COPY", l.copy("t", io.MultiReader(lines(0, 70_000, ""), alter, lines(70_000, 1000, ""))), "")
+	l.finds("SELECT sum(d) FROM t", 71_000)
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// TestLoadWithoutRoom holds that temporary files bound a COPY, and that it leaves none behind.
+func TestLoadWithoutRoom(t *testing.T) {
+	l := newLoader(t, harness.Start(t, 1, append(smallTransactions, "--limits-temporary-files", "2MiB")...).Nodes[0])
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
+	for range 3 {
+		l.loads("t", 0, 60_000, "", "limits.temporary-files")
+	}
+	l.loads("t", 0, 10_000, "", "")
+	l.finds("SELECT count(*) FROM t", 10_000)
+}
+
+// TestLoadEnds holds that a COPY whose client or node goes away while partitions stage it leaves no rows and no locks.
+func TestLoadEnds(t *testing.T) {
+	cluster := harness.Start(t, 3, smallTransactions...)
+	other := newLoader(t, cluster.Nodes[1])
+	other.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
+	const rows = 60_000
+	for _, end := range []func(loader){
+		func(l loader) { _ = l.conn.PgConn().CancelRequest(context.Background()) },
+		func(l loader) { _ = l.conn.PgConn().Conn().Close() },
+		func(loader) { cluster.Nodes[0].Kill() },
+	} {
+		l, failed := newLoader(t, cluster.Nodes[0]), make(chan error, 1)
+		go func() { failed <- l.copy("t", lines(0, rows, "")) }()
+		for staging := false; !staging && len(failed) == 0; {
+			const query = "SELECT count(*) > 0 FROM ssmr.transactions WHERE state = 'preparing'"
+			if err := other.conn.QueryRow(harness.Bounded(t), query).Scan(&staging); err != nil {
+				t.Fatal(err)
+			}
+		}
+		end(l)
+		err := <-failed
+		other.does("INSERT INTO t VALUES (7), (8), (9), (10) ON CONFLICT DO NOTHING", "")
+		var found int
+		if err := other.conn.QueryRow(harness.Bounded(t), "SELECT count(name) FROM t").Scan(&found); err != nil {
+			t.Fatal(err)
+		}
+		t.Logf("%d rows, %v", found, err)
+		if found != 0 && (found != rows || harness.SQLState(err) == "57014") || found == 0 && err == nil { // it may have been too late
+			t.Fatalf("%d rows behind a COPY that ended with %v", found, err)
+		}
+		other.does("DELETE FROM t", "")
+	}
+}
