@@ -206,15 +206,20 @@ func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLo
 		if err != nil {
 			return nil, err
 		}
-		for _, n := range answer.Skipped {
-			skipped = append(skipped, request.IDs[n])
+		got := group{part: g.part}
+		for n, i := range g.at {
+			if _, others := slices.BinarySearch(answer.Skipped, n); others {
+				skipped = append(skipped, request.IDs[n])
+			} else {
+				got.at = append(got.at, i)
+			}
 		}
-		if err := j.tx.locked(g, j.items, mode, answer.Grant); err != nil {
+		if len(got.at) == 0 { // the grant is of locks in other partitions, and may end with these
+			continue
+		}
+		if err := j.tx.locked(got, j.items, mode, answer.Grant); err != nil {
 			return nil, err
 		}
-	}
-	for _, id := range skipped {
-		delete(j.tx.locks.objects, id)
 	}
 	return skipped, nil
 }
