@@ -144,6 +144,11 @@ func (r *running) startOnce(ctx context.Context) error {
 		copied.Planning = r.st.planning + s.backend.deps.Clock.Now().Sub(began)
 		settings = &copied
 	}
+	if p.LocksRows {
+		copied := *settings
+		copied.Restarts = r.tries + s.tx.replays
+		settings = &copied
+	}
 	if p.Copy != nil && p.Copy.From {
 		if settings, err = r.receives(p.Copy, settings); err != nil {
 			return err

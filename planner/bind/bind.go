@@ -300,6 +300,9 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.optimizer.Finish(queried); err != nil {
 		return err
 	}
+	if e, ok := p.Root.(*plan.Explain); ok && e.Analyze {
+		p.LocksRows = queried.LocksRows
+	}
 	if err := b.fold(queried); err != nil {
 		return err
 	}

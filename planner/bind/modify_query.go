@@ -18,7 +18,7 @@ func (m *modification) byQuery(a *assigner, checks []command.RowCheck, rekeys bo
 	if rekeys {
 		set = a.plain()
 	}
-	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, Judged: m.binder.merging}
+	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, Judged: m.binder.merging, Implied: true}
 	if m.kind == command.Update && !rekeys {
 		m.table.Lock.Mode = command.ForNoKeyUpdate
 	}

@@ -128,7 +128,7 @@
 // What a transaction writes it locks in the same call that evaluates it (View.Lock), until it
 // ends or goes back behind the statement: it waits for who has it, and sees the newest row. What
 // a search has found is locked, and looked at again. FOR UPDATE and its kin lock what they
-// return (lockingRows). Where such locks were lost, with the leader that kept them or because
+// return (lockingRows; of a join, rowLocker). Where such locks were lost, with the leader that kept them or because
 // this node was silent, the transaction fails with 40001.
 //
 // Schema changes of a transaction are kept in a Draft, which is committed with what it writes. What

@@ -166,6 +166,8 @@ type Settings struct {
 	Turns *turns.Turns
 	// LockTimeout bounds what the statement waits for locks; 0 means no bound.
 	LockTimeout time.Duration
+	// Restarts is how often the statement, or its transaction, was started over.
+	Restarts int
 	// MoveRate bounds MOVE to that many objects a second; 0 means no bound.
 	MoveRate int64
 	// Hint is what placement policies are told.

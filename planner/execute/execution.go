@@ -41,7 +41,10 @@ type Execution struct {
 	depth    int32       // of the foreign keys that have led to it
 	refills  bool        // it is a part of a schema change (see refill)
 	ended    bool
-	outdated bool // a row that it has judged has changed since its snapshot (plan.Lock)
+	outdated bool // a row that it has read without a lock has changed since (plan.Lock, plan.LockRows)
+	// wantsOthers says that it will probably lock other rows if it is started over: the first ones that are left.
+	wantsOthers bool
+	drafts      []draftRead
 
 	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH
 }
@@ -105,6 +108,9 @@ func (e *Execution) start(ctx context.Context) error {
 	}
 	if err := e.takeSnapshot(ctx); err != nil {
 		return err
+	}
+	if e.tx != nil && e.plan.LocksRows {
+		return e.beginLocking(ctx)
 	}
 	if e.tx != nil && e.writesInSteps() {
 		return e.tx.wholly(func() error { return e.begin(ctx) })

@@ -21,6 +21,8 @@ type rowLocks struct {
 	order   []object.ID // as they were locked first
 	// savepoints tells for each savepoint how many there were.
 	savepoints []int
+	// forNext are so many of the last ones that a statement which is started over has kept; fromLast is that for its next start.
+	forNext, fromLast int
 	// ranges are the partitions in which it has locked ranges. They stay locked until it ends.
 	ranges map[object.PartitionID]bool
 	// grants name the locks of each partition. relies says that the client has asked for some
@@ -36,7 +38,7 @@ type heldLock struct {
 
 // unlockSince gives up what was locked since the newest of so many savepoints.
 func (t *Transaction) unlockSince(savepoints int) {
-	t.locks.savepoints = t.locks.savepoints[:savepoints]
+	t.locks.savepoints, t.locks.forNext = t.locks.savepoints[:savepoints], 0
 	t.unlockBut(t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -203,39 +204,13 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	for i := range list {
 		ids[i] = list[i].id
 	}
-	lock := *r.s.Lock
-	if lock.Wait == command.LockSkips {
-		skipped, err := r.tx.lockIDs(ctx, r.e.facts, r.s.Table, ids, lock.Mode, lock.Wait)
-		if err != nil {
-			return err
-		}
-		others := make(map[object.ID]bool, len(skipped))
-		for _, id := range skipped {
-			others[id] = true
-		}
-		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
-		lock.Wait = command.LockWaits
+	read := r.tx.print.Mark()
+	found, err := r.e.readLocked(ctx, r.tx, r.s, ids, r.read, r.width, r.s.Columns)
+	if err != nil {
+		return err
 	}
-	if len(ids) == 0 {
-		return nil
-	}
-	k := &keyRows{read: r.read, width: r.width, lock: &lock, held: &r.e.held}
-	k.begin(r.e.x, r.e.facts, r.tx, r.s.Table, ids)
-	defer k.Close()
-	found := make(map[object.ID][]datum.Datum, len(ids))
-	for {
-		row, ok, err := k.Next(ctx)
-		if err != nil {
-			return r.noWait(err)
-		}
-		if !ok {
-			break
-		}
-		c, err := r.candidate(row)
-		if err != nil {
-			return err
-		}
-		found[c.id] = c.row
+	if r.s.Lock.Skips() { // who has taken a row first may go on changing it
+		r.tx.print.ForgetObjects(read, func(id object.ID) bool { return found[id] != nil })
 	}
 	for _, c := range list {
 		row := found[c.id]
@@ -249,6 +224,47 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	return nil
 }
 
+// readLocked locks objects as a scan says, and returns the rows of those that it gets, as they are under the lock. These have
+// width columns, and the primary key from the column key on.
+func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
+	lock := s.Lock
+	if lock.Skips() {
+		skipped, err := tx.lockIDs(ctx, e.facts, s.Table, ids, lock.Mode, lock.Wait)
+		if err != nil {
+			return nil, err
+		}
+		others := make(map[object.ID]bool, len(skipped))
+		for _, id := range skipped {
+			others[id] = true
+		}
+		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
+		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
+	}
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	held := memory.Hold{Account: e.settings.Memory}
+	defer held.Release()
+	k := &keyRows{read: read, width: width, lock: lock, held: &held}
+	k.begin(e.x, e.facts, tx, s.Table, ids)
+	defer k.Close()
+	found := make(map[object.ID][]datum.Datum, len(ids))
+	for {
+		row, ok, err := k.Next(ctx)
+		if !ok {
+			return found, lockError(s, err)
+		}
+		if err := e.env.Spend(lockWork); err != nil {
+			return nil, err
+		}
+		id, err := plan.KeyOf(s.Table, row[key:])
+		if err != nil {
+			return nil, err
+		}
+		found[id] = operator.Clone(row)
+	}
+}
+
 // unchanged reports whether the row of a judged candidate is under its lock what it was in the snapshot.
 func (r *lockingRows) unchanged(c lockCandidate, locked []datum.Datum) bool {
 	if o := r.tx.print.Object(c.id); o != nil && o.Kind != command.EffectNone {
@@ -257,10 +273,10 @@ func (r *lockingRows) unchanged(c lockCandidate, locked []datum.Datum) bool {
 	return locked != nil && locked[r.width-1].Int() == c.row[r.width-1].Int()
 }
 
-// noWait has the error of NOWAIT name the table.
-func (r *lockingRows) noWait(err error) error {
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && r.s.Lock.Wait == command.LockFails {
-		return errNoWait(r.s.Table.Name)
+// lockError has the error of NOWAIT name the table.
+func lockError(s *plan.Scan, err error) error {
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && s.Lock != nil && s.Lock.Wait == command.LockFails {
+		return errNoWait(s.Table.Name)
 	}
 	return err
 }
@@ -399,7 +415,7 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 			return err
 		}
 		if _, err := r.tx.lockIDs(ctx, r.e.facts, r.s.Table, missing, r.s.Lock.Mode, r.s.Lock.Wait); err != nil {
-			return r.noWait(err)
+			return lockError(r.s, err)
 		}
 		wait.wanted = round > 3
 		if err := wait.pause(ctx, "others change what the transaction is to lock"); err != nil {

@@ -51,7 +51,8 @@ type scanRows struct {
 	order   []command.Order // nil: as they come
 	// draft says that the transaction is not told what was read until adopt is called.
 	draft   bool
-	inPlace bool // see passOn
+	drafts  *[]draftRead // where it is noted meanwhile; may be nil
+	inPlace bool         // see passOn
 	// home, where all objects may have one, finds it for the only stream; everywhere makes the
 	// streams of all partitions.
 	home       func(context.Context) (at object.PartitionID, nowhere bool)
@@ -312,6 +313,9 @@ func (r *scanRows) noteChunk(ctx context.Context, s *stream, chunk *command.Chun
 	}
 	r.tell(s, chunk)
 	if r.draft {
+		if s.noted == nil && r.drafts != nil {
+			*r.drafts = append(*r.drafts, draftRead{r.table, s})
+		}
 		s.noted = r.rangeOf(s, chunk)
 		return nil
 	}

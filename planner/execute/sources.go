@@ -17,6 +17,8 @@ func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
 		return e.openScan(s)
 	case *plan.Colocated:
 		return e.openColocated(s)
+	case *plan.LockRows:
+		return e.openLockRows(s)
 	case *plan.Virtual:
 		if s.Table.Kind == plan.CatalogRelation {
 			return &catalogRows{e: e, table: s.Table}, nil
@@ -44,7 +46,9 @@ func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, boo
 
 // openScan reads a table in the partitions.
 func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
-	objects, err := e.objects(s.Access, s.Lock != nil)
+	later := s.Above != nil && e.locksLater(s.Above.Skips())
+	locks, draft := s.Lock != nil && !later, later && s.Draft && !e.tx.opts.ReadCommitted
+	objects, err := e.objects(s.Access, locks)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +58,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		e.touch(s.Table, &objects, Touch{Kind: TouchRead})
 	}
 	from := e.snapshotOf(s.Table)
-	if from != nil || s.Joined != nil {
+	if from != nil || s.Joined != nil || draft {
 		objects = e.inSnapshot(s.Table, objects)
 	}
 	first, err := s.Limit.Needed(&e.env)
@@ -72,7 +76,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	if e.tx == nil {
 		read.MaxStaleness = e.settings.MaxStaleness.Milliseconds()
 	}
-	if s.Lock != nil && len(objects.IDs)+len(objects.Spans) > 0 {
+	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
 		return e.openLocking(s, objects, read, first)
 	}
 	switch {
@@ -101,6 +105,9 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		return nil, err
 	}
 	scan.from(from)
+	if draft {
+		scan.draft, scan.drafts = true, &e.drafts
+	}
 	if s.Joined == nil {
 		scan.short = &s.Short
 	}

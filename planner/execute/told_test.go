@@ -29,6 +29,8 @@ var failing = []struct{ name, sql, code, change string }{
 	{"lock of a key", "SELECT 1 / n FROM a WHERE id = 3 FOR UPDATE NOWAIT", pgerror.DivisionByZero, "UPDATE a SET n = 1 WHERE id = 3"},
 	{"locks of a range", "SELECT 1 / n FROM a FOR UPDATE", pgerror.DivisionByZero, "UPDATE a SET n = 1 WHERE id = 3"},
 	{"locks of a range, some skipped", "SELECT 1 / n FROM a FOR UPDATE SKIP LOCKED", pgerror.DivisionByZero, "UPDATE a SET n = 1 WHERE id = 3"},
+	{"locks of a join, some skipped", "SELECT g / n FROM a JOIN generate_series(1, 4) g ON g >= id FOR UPDATE OF a SKIP LOCKED",
+		pgerror.DivisionByZero, "UPDATE a SET n = 1 WHERE id = 3"},
 }
 
 func toldBank(b *bank) {

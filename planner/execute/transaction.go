@@ -53,6 +53,8 @@ type Transaction struct {
 	// failed is why it cannot go on; ended says that it was committed or rolled back.
 	failed error
 	ended  bool
+	// conflicted says that it has failed because something that it has read has changed.
+	conflicted bool
 	// single says that it is one statement: nobody has seen what it has read.
 	single bool
 	// readsOnly says that it can never write; snapshot is what it reads then, from its first
@@ -227,7 +229,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	if t.draft != nil && t.draft.Failed() != nil {
 		return t.fail(t.draft.Failed())
 	}
-	t.lockTime = settings.LockTimeout
+	t.lockTime, t.locks.fromLast, t.locks.forNext = settings.LockTimeout, t.locks.forNext, 0
 	for _, table := range p.Tables {
 		if !t.print.Uses(table) {
 			return t.fail(errTableChanged(table.Name))
@@ -265,6 +267,7 @@ func (t *Transaction) conflict(c *command.Conflict) error {
 	if table != nil && !mayRead(t.opts.Actor, table, table.PrimaryKey) {
 		c = &command.Conflict{Table: c.Table}
 	}
+	t.conflicted = t.conflicted || t.failed == nil
 	return t.fail(errConflict(table, c))
 }
 

@@ -9,9 +9,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// build makes the stages of a tree whose rows a query reads.
-func (j *joining) build(n node, q *logical.Select) (*part, error) {
-	j.needed = map[logical.ColumnID]*expr.Column{}
+// build makes the stages of a tree whose rows a query reads. Objects of the locked tables can be found again by these.
+func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error) {
+	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
+	for _, l := range locked {
+		for _, c := range identifying(l.rel.(*logical.Table)) {
+			j.need(c)
+		}
+	}
 	if _, err := q.Rewrite(func(x expr.Expr) (expr.Expr, error) { j.need(x); return x, nil }); err != nil {
 		return nil, err
 	}
@@ -167,7 +172,11 @@ func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) 
 			return nil, err
 		}
 	}
-	return j.planner.scan(t, where)
+	scan, err := j.planner.scan(t, where)
+	if j.scans != nil {
+		j.scans[t] = append(j.scans[t], scan)
+	}
+	return scan, err
 }
 
 // read has a scan return the columns that are needed.

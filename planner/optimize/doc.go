@@ -17,6 +17,8 @@
 // Of a join that is ordered by columns of one table and has a LIMIT, first rows of that table are joined alone, if these
 // are enough (first.go).
 //
+// A join locks the rows that it gives, not all that it reads (lock.go).
+//
 // Queries within expressions that know the row become joins, where they ask one table by equalities (perrow.go).
 //
 // Tables that share their groups are joined by the partitions as well (colocated.go). Such a query has

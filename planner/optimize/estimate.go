@@ -48,8 +48,8 @@ func (p *Planner) readingAll(t *logical.Table) float64 {
 	return rows
 }
 
-// locking is what it costs to read rows and lock them, in rows that are only read. Others wait for all of them, also
-// for those that the join leaves out: who takes the next job from a queue would wait for who has taken the last one.
+// locking is what it costs to read rows of a table that is locked, in rows of another one. Others change that table, too, and a
+// transaction is in conflict with them for all that it has read, also for rows that the join leaves out.
 func locking(rows float64) float64 { return (rows/2 + min(rows, 1000)) * lookUpCost }
 
 // statistics are those of a table; nil: there are none.

@@ -85,7 +85,7 @@ func (j *joining) ordered(tree node, q *logical.Select) (plan.Stage, error) {
 	if of == nil {
 		return j.answer(tree, q)
 	}
-	if j.keepsAll(tree, of) {
+	if j.keepsAll(tree, of) && !slices.ContainsFunc(j.all, func(l *leaf) bool { return l.lockOf() != nil }) {
 		of.give(&firstRows{order, q.Limit, j.planner.wanted(q.Limit)})
 		return j.answer(tree, q)
 	}
@@ -131,8 +131,8 @@ func (j *joining) orders(q *logical.Select) (*leaf, []logical.SortKey) {
 		}
 		of = l
 	}
-	t, table := of.rel.(*logical.Table)
-	if !table || t.Lock != nil || len(of.waiting) > 0 || slices.ContainsFunc(of.conds, func(c condition) bool { return !Remote(c.Expr) }) {
+	_, table := of.rel.(*logical.Table)
+	if !table || len(of.waiting) > 0 || slices.ContainsFunc(of.conds, func(c condition) bool { return !Remote(c.Expr) }) {
 		return nil, nil
 	}
 	return of, order
@@ -142,12 +142,8 @@ func (j *joining) orders(q *logical.Select) (*leaf, []logical.SortKey) {
 // read all.
 func (j *joining) attempted(tree node, of *leaf, q *logical.Select) float64 {
 	const sure, few = 4, 32
-	locks := func(l *leaf) bool {
-		t, ok := l.rel.(*logical.Table)
-		return ok && t.Lock != nil
-	}
 	p := j.planner
-	if p.attempting || p.statistics(of.rel.(*logical.Table).Table) == nil || !gives(tree, of) || slices.ContainsFunc(j.all, locks) || volatile(q) {
+	if p.attempting || p.statistics(of.rel.(*logical.Table).Table) == nil || !gives(tree, of) || volatile(q) {
 		return 0
 	}
 	all := j.size(of)
@@ -244,7 +240,7 @@ func surely(n node) (all leaves) {
 	case *leaf:
 		return n.self
 	case *outerJoin:
-		if n.kind == plan.LeftJoin {
+		if n.kind != plan.FullJoin {
 			return surely(n.left)
 		}
 	case *group:

@@ -175,7 +175,7 @@ func (j *joining) joinFound(kind plan.JoinKind, left *part, l *leaf, keys []look
 // joinBatches joins the left side with one that is read anew for some hundred of its rows at a time, by arrays of
 // their keys. That is the relation l, which reads t.
 func (j *joining) joinBatches(kind plan.JoinKind, left, right *part, l *leaf, t *logical.Table, keys []lookUpKey, arrays []*expr.Param, on []condition) (*part, error) {
-	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage}
+	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, Arrays: []int{}} // see Number
 	both := j.both(kind, left, right, on)
 	both.stage = s
 	var err error

@@ -19,12 +19,20 @@ type pipeline struct {
 	scan    *plan.Scan
 	// aggregated says that stage has computed the query's aggregates.
 	aggregated bool
+	locks      *rowLocking // nil: none is left to be placed
 }
 
 // build adds everything that stands behind FROM and WHERE.
 func (p *pipeline) build() plan.Stage {
 	q := p.q
 	rows, order := sortedRows(q)
+	switch {
+	case p.locks == nil:
+	case q.Grouped || q.Distinct || len(q.On) > 0:
+		p.lockAll()
+	default:
+		rows = p.locks.carry(rows)
+	}
 	if q.Grouped && !p.aggregated {
 		p.aggregate()
 	}
@@ -37,12 +45,17 @@ func (p *pipeline) build() plan.Stage {
 		p.distinctOn(order)
 	case q.Distinct:
 		p.distinct(order)
+	case p.locks != nil:
+		p.lockFirst(order)
 	default:
 		p.sort(order)
 	}
 	if q.Limit != nil {
 		q.Limit.Input, q.Limit.Order = p.stage, order
 		p.stage = q.Limit
+	}
+	if p.locks != nil {
+		p.lock(nil)
 	}
 	if len(q.On) > 0 {
 		p.cutFront(len(q.On), len(q.Output))

@@ -44,6 +44,7 @@ type Planner struct {
 	working     map[*logical.With]int // numbers of the recursive queries
 	recursions  int
 	steps       int  // see step
+	locksRows   bool // a plan.LockRows was made
 	attempting  bool // a query is planned twice, and those within it are not
 }
 
@@ -98,7 +99,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		}
 		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, Repeatable: len(e.Params) > 0 && p.repeatable(e.Query)}
 	}
-	out.Shared = p.shared
+	out.Shared, out.LocksRows = p.shared, p.locksRows
 	return nil
 }
 

@@ -72,14 +72,21 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 
 // answer makes the stages of a query over a tree, whose tables are read one by one.
 func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
-	rows, err := j.build(tree, q)
+	locked, drafts := j.lockedLater(tree, q)
+	rows, err := j.build(tree, q, locked)
 	if err != nil {
 		return nil, err
+	}
+	var locks *rowLocking
+	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || !keepsFound(rows.stage)) {
+		if locks, err = j.lockRows(locked, drafts, rows); err != nil {
+			return nil, err
+		}
 	}
 	if q, err = q.OverColumns(rows.position); err != nil {
 		return nil, err
 	}
-	line := &pipeline{planner: j.planner, q: q, stage: rows.stage}
+	line := &pipeline{planner: j.planner, q: q, stage: rows.stage, locks: locks}
 	return line.build(), nil
 }
 

@@ -59,6 +59,7 @@ type joining struct {
 	numbered
 	needed map[logical.ColumnID]*expr.Column // what is read behind the relations themselves
 	all    []*leaf
+	scans  map[*logical.Table][]*plan.Scan // that were made since build has begun
 	// columns and params are what stands for those of queries that have become part of this one.
 	columns map[logical.ColumnID]expr.Expr
 	params  map[*expr.Param]expr.Expr

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -124,6 +125,15 @@ func (x *explainer) stage(s Stage) *node {
 		if k, ok := s.Count.(*expr.Const); ok && !k.Value.IsNull() {
 			n.rows = min(n.rows, max(float64(k.Value.Int()), 0))
 		}
+		return n
+	case *LockRows:
+		n := over("LockRows", s, x.stage(s.Input))
+		var locks []string
+		for _, t := range s.Tables[:s.Locked()] {
+			l := t.Scan.Lock
+			locks = append(locks, l.Mode.String()+" OF "+cmp.Or(t.Scan.Access.Alias, t.Scan.Table.Name)+", "+l.wait())
+		}
+		n.say("Lock", strings.Join(locks, "; "))
 		return n
 	case *Aggregate:
 		return x.aggregate(s)
@@ -359,7 +369,7 @@ func (x *explainer) scan(s *Scan) *node {
 	if len(p.OrderBy) > 0 && !p.KeyOrder {
 		n = x.sortFound(s, n)
 	}
-	if s.Lock != nil {
+	if s.Lock != nil && s.Above == nil {
 		n = over("LockRows", nil, n)
 		n.say("Lock", s.Lock.Mode.String()+", "+s.Lock.wait())
 	}

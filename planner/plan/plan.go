@@ -50,6 +50,8 @@ type Plan struct {
 	Copy *Copy
 	// Reads says that the statement changes nothing.
 	Reads bool
+	// LocksRows says that there is a LockRows stage.
+	LocksRows bool
 	// Cacheable says that the plan may be kept by its text and parameter types as
 	// long as Tables are current. Schema changes are bound anew each time.
 	Cacheable bool

@@ -148,7 +148,7 @@ func (p *Plan) ReadsAndWrites() bool {
 	if x, ok := p.Root.(*Explain); ok && x.Analyze {
 		p = x.Plan
 	}
-	if p.Changes() {
+	if p.Changes() || p.LocksRows {
 		return true
 	}
 	switch r := p.Root.(type) {

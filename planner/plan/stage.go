@@ -12,8 +12,8 @@ import (
 )
 
 // Stage is one step of a query. *Scan, *Virtual, *PlacementHistory, *CopyInput, *Values, *Series, *Shared
-// and *WorkingTable are leaves; *Changed, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit, *Cut, *Window
-// *Colocated and *Attempt have one input; *Join, *Apply, *SetOperation and *Recursive have two.
+// and *WorkingTable are leaves; *Changed, *Filter, *Aggregate, *Project, *Distinct, *Sort, *Limit, *Cut, *Window,
+// *LockRows, *Colocated and *Attempt have one input; *Join, *Apply, *SetOperation and *Recursive have two.
 type Stage interface {
 	// Width is the number of columns of the rows that come out.
 	Width() int
@@ -41,6 +41,10 @@ type Scan struct {
 	// Lock, if not nil, is FOR UPDATE or FOR SHARE: the objects whose rows come out are
 	// locked. The program is not aggregated then, and not distinct.
 	Lock *Lock
+	// Above, if not nil, is the stage that reads its objects again, and does the locking in its place.
+	Above *LockRows
+	// Draft says that a transaction has read only those of its objects that Above gives: SKIP LOCKED tells nothing of the others.
+	Draft bool
 	// Joined are the tables of Program.Joins. Their columns, and system columns, follow in the row.
 	Joined []*catalog.Table
 	// Filters are the parameters of Program that joins above give a value: see KeyFilter. They may stay NULL.
@@ -56,7 +60,12 @@ type Lock struct {
 	// Judged says that another part of the statement has decided by the same rows, without locks: MERGE chooses
 	// its clauses so. The statement is started over where one has changed since.
 	Judged bool
+	// Implied says that the client has not asked for it: the rows are locked to be changed.
+	Implied bool
 }
+
+// Skips reports whether it is SKIP LOCKED. l may be nil.
+func (l *Lock) Skips() bool { return l != nil && l.Wait == command.LockSkips }
 
 // Virtual produces the rows of a table in schema ssmr.
 type Virtual struct {
@@ -298,6 +307,8 @@ func inputs(s Stage) (first, second Stage) {
 	case *Cut:
 		return s.Input, nil
 	case *Window:
+		return s.Input, nil
+	case *LockRows:
 		return s.Input, nil
 	case *Colocated: // as a rule
 		return s.Joined, nil

@@ -93,6 +93,8 @@ func label(s Stage, column int) string {
 		return label(s.Input, column)
 	case *Limit:
 		return label(s.Input, column)
+	case *LockRows:
+		return label(s.Input, column)
 	case *Cut:
 		return label(s.Input, column)
 	case *Window:

@@ -47,15 +47,21 @@ func (q *queue) tables() []table {
 	}}}
 }
 
+// nextItem are ways to lock the first item that is free.
+var nextItem = []string{
+	"SELECT id FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
+	"SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id LIMIT 1 FOR UPDATE OF q SKIP LOCKED",
+}
+
 func (q *queue) step(c *client) {
 	if c.rnd.IntN(20) < 7 {
 		q.produce(c)
 		return
 	}
-	take := queueTake{id: -1}
+	take, next := queueTake{id: -1}, nextItem[c.rnd.IntN(len(nextItem))]
 	take.result = c.run("take an item", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, "BEGIN", func() error {
-			err := o.conn.QueryRow(ctx, "SELECT id FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED").Scan(&take.id)
+			err := o.conn.QueryRow(ctx, next).Scan(&take.id)
 			if errors.Is(err, pgx.ErrNoRows) {
 				return gaveUp("empty")
 			} else if err != nil {

@@ -58,22 +58,29 @@ func (f *Footprint) locate(o *Object, at Place, due bool) {
 	}
 	in := f.readsIn(p)
 	if o.in != in {
-		if was := o.in; was != nil {
-			last := was.objects[len(was.objects)-1]
-			was.objects[o.at], last.at = last, o.at
-			was.objects = was.objects[:len(was.objects)-1]
-			if o.due {
-				last := was.due[len(was.due)-1]
-				was.due[o.dueAt], last.dueAt = last, o.dueAt
-				was.due = was.due[:len(was.due)-1]
-				o.due, o.asked = false, nil
-			}
-		}
+		o.leave()
 		o.in, o.at = in, len(in.objects)
 		in.objects = append(in.objects, o)
 	}
 	if due && p != 0 {
 		in.objectDue(o)
+	}
+}
+
+// leave takes an object out of what was read in a partition.
+func (o *Object) leave() {
+	was := o.in
+	if was == nil {
+		return
+	}
+	last := was.objects[len(was.objects)-1]
+	was.objects[o.at], last.at = last, o.at
+	was.objects = was.objects[:len(was.objects)-1]
+	if o.due {
+		last := was.due[len(was.due)-1]
+		was.due[o.dueAt], last.dueAt = last, o.dueAt
+		was.due = was.due[:len(was.due)-1]
+		o.due, o.asked = false, nil
 	}
 }
 

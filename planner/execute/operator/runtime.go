@@ -41,7 +41,7 @@ type Runtime struct {
 
 // Sources opens the leaves of a plan that read something.
 type Sources interface {
-	// OpenSource opens a *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed or *plan.Colocated.
+	// OpenSource opens a *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated or *plan.LockRows.
 	OpenSource(s plan.Stage) (Rows, error)
 	// TableRows is about how many rows a table has now; false where that is not known.
 	TableRows(ctx context.Context, t *catalog.Table) (int64, bool)
@@ -63,7 +63,7 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	switch s := s.(type) {
-	case *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated:
+	case *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated, *plan.LockRows:
 		return r.Sources.OpenSource(s)
 	case *plan.Values:
 		return &valuesRows{env: r.Env, values: r.Values, rows: s.Rows}, nil

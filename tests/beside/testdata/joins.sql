@@ -86,6 +86,13 @@ SELECT c.name, count(*) FROM jcustomer c JOIN jorder o ON o.customer = c.id GROU
 SELECT c.id FROM jcustomer c JOIN jorder o ON o.customer = c.id WHERE o.id = 10 FOR UPDATE OF c;
 SELECT c.id FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id FOR UPDATE;
 SELECT c.id FROM jcustomer c FOR UPDATE OF o;
+SELECT c.name, o.id FROM jcustomer c JOIN jorder o ON o.customer = c.id ORDER BY o.id DESC LIMIT 2 OFFSET 1 FOR UPDATE SKIP LOCKED;
+SELECT upper(c.name) FROM jcustomer c LEFT JOIN jorder o ON o.customer = c.id ORDER BY c.id + 1, o.id LIMIT 3 FOR SHARE OF c NOWAIT;
+SELECT o.id / 100 FROM jcustomer c JOIN jorder o ON o.customer = c.id ORDER BY 1 FETCH FIRST ROW WITH TIES FOR KEY SHARE;
+SELECT FROM jcustomer c JOIN jorder o ON o.customer = c.id FOR UPDATE;
+SELECT DISTINCT name FROM (SELECT c.name FROM jcustomer c JOIN jorder o ON o.customer = c.id FOR UPDATE OF o) s ORDER BY 1;
+SELECT c.id, (SELECT o.id FROM jorder o JOIN jcustomer d ON d.id = o.customer WHERE d.id >= c.id ORDER BY o.id LIMIT 1 FOR UPDATE OF o SKIP LOCKED) FROM jcustomer c ORDER BY 1;
+SELECT c.id, o.id, (SELECT count(*) FROM jorder x WHERE x.customer = c.id) FROM jcustomer c JOIN jorder o ON o.customer = c.id ORDER BY o.id LIMIT 2 FOR UPDATE;
 SELECT jcustomer.id, jorder.id FROM jcustomer JOIN public.jorder ON public.jorder.customer = jcustomer.id ORDER BY 2;
 SELECT x.a, y.b FROM (SELECT id AS a, NULL::int AS n FROM jitem) x JOIN LATERAL (SELECT max(c.id) AS b FROM jcustomer c WHERE x.n IS NULL) y ON true ORDER BY 1;
 SELECT i.id, y.b FROM jitem i LEFT JOIN LATERAL (SELECT count(*) AS b FROM jcustomer c WHERE c.id * 100 = i.id) y ON y.b > 0 ORDER BY 1;

@@ -1,0 +1,275 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// jobs is a database with six jobs, of which the even ones are in the queue that is open.
+type jobs struct {
+	*testing.T
+	world   *memory.World
+	backend *Backend
+	begin   string
+}
+
+// withJobs runs a test for each level of isolation.
+func withJobs(t *testing.T, test func(j *jobs)) {
+	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
+		t.Run(level, func(t *testing.T) { test(newJobs(t, level)) })
+	}
+}
+
+func newJobs(t *testing.T, level string) *jobs {
+	j := &jobs{T: t, world: memory.New(3), begin: "BEGIN ISOLATION LEVEL " + level}
+	j.backend = newBackend(t, j.world, Config{})
+	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
+		CREATE TABLE job (id int PRIMARY KEY, queue int, n int); INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g`)
+	return j
+}
+
+func (j *jobs) connect() *client { return connect(j, j.backend, nil) }
+
+// started is a session in a transaction.
+func (j *jobs) started() *client {
+	c := j.connect()
+	c.do(j, j.begin)
+	return c
+}
+
+var marked = regexp.MustCompile(`<[^>]*>`)
+
+// values are those in <> that a query returns.
+func (j *jobs) values(c *client, query string) string {
+	j.Helper()
+	return strings.Join(marked.FindAllString(c.do(j, query), -1), "")
+}
+
+func (j *jobs) want(c *client, query, want string) {
+	j.Helper()
+	if got := j.values(c, query); got != want {
+		j.Errorf("%s: %q, want %q", query, got, want)
+	}
+}
+
+// locked are the rows of a table that somebody has locked.
+func (j *jobs) locked(table string) (ids string) {
+	j.Helper()
+	c, all := j.connect(), "SELECT '<' || id || '>' FROM "+table+" ORDER BY id"
+	free := j.values(c, all+" FOR UPDATE SKIP LOCKED")
+	for _, id := range marked.FindAllString(c.do(j, all), -1) {
+		if !strings.Contains(free, id) {
+			ids += id
+		}
+	}
+	return ids
+}
+
+const openJobs = "SELECT '<' || j.id || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open "
+
+// TestJoinLocksWhatItGives holds that rows which a join, a condition or a limit drops are not locked, nor waited for.
+func TestJoinLocksWhatItGives(t *testing.T) {
+	withJobs(t, func(j *jobs) {
+		for _, c := range []struct{ statement, jobs, queues string }{
+			{openJobs + "FOR UPDATE OF j", "<2><4><6>", ""},
+			{openJobs + "FOR KEY SHARE NOWAIT", "<2><4><6>", "<0>"},
+			{openJobs + "ORDER BY j.id DESC LIMIT 1 FOR UPDATE OF j", "<6>", ""},
+			{openJobs + "ORDER BY -j.id LIMIT 1 OFFSET 1 FOR UPDATE OF j SKIP LOCKED FOR SHARE OF q", "<4><6>", "<0>"},
+			{openJobs + "ORDER BY j.id / 5 FETCH FIRST ROW WITH TIES FOR UPDATE OF j", "<2><4>", ""},
+			{openJobs + "LIMIT 0 FOR UPDATE", "", ""},
+			{"SELECT count(*) FROM (" + openJobs + "FOR SHARE OF j) s", "<2><4><6>", ""},
+			{"SELECT 'x' UNION ALL (" + openJobs + "ORDER BY j.id LIMIT 1 FOR UPDATE OF j)", "<2>", ""},
+			{"SELECT FROM job j LEFT JOIN queue q ON q.id = j.queue ORDER BY j.id DESC LIMIT 2 FOR UPDATE OF j", "<5><6>", ""},
+			{"SELECT FROM job j WHERE NOT EXISTS (SELECT FROM queue WHERE id = j.queue AND NOT open) ORDER BY id LIMIT 1 FOR UPDATE", "<2>", ""},
+			{"UPDATE job SET n = 1 FROM queue q WHERE q.id = job.queue AND q.open", "<2><4><6>", ""},
+			{"UPDATE job SET n = 1 FROM (VALUES (1, 5), (2, 0)) v (id, n) WHERE v.id = job.id AND v.n = job.n", "<2>", ""},
+			{"DELETE FROM job USING queue q WHERE q.id = job.queue AND q.open AND job.id < 5", "<2><4>", ""},
+			{"MERGE INTO job USING queue q ON q.id = job.queue WHEN MATCHED AND q.open THEN UPDATE SET n = 1", "<2><4><6>", ""},
+			{"EXPLAIN ANALYZE " + openJobs + "ORDER BY j.id LIMIT 1 FOR UPDATE OF j", "<2>", ""},
+		} {
+			other, x := j.started(), j.started()
+			other.do(j, "SELECT FROM job WHERE id = 1 FOR UPDATE")
+			x.do(j, "SET lock_timeout = '10s'; "+c.statement)
+			other.do(j, "ROLLBACK")
+			if jobs, queues := j.locked("job"), j.locked("queue"); jobs != c.jobs || queues != c.queues {
+				j.Errorf("%s locks jobs %q and queues %q, want %q and %q", c.statement, jobs, queues, c.jobs, c.queues)
+			}
+			x.do(j, "ROLLBACK")
+		}
+	})
+}
+
+// TestJoinMeetsLocks holds what NOWAIT and SKIP LOCKED make of rows that others have locked.
+func TestJoinMeetsLocks(t *testing.T) {
+	withJobs(t, func(j *jobs) {
+		x, y, z := j.started(), j.started(), j.started()
+		j.want(x, openJobs+"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED", "<2>")
+		j.want(y, openJobs+"ORDER BY j.id LIMIT 1 FOR SHARE OF j SKIP LOCKED", "<4>")
+		j.want(j.connect(), openJobs+"ORDER BY j.id FOR SHARE OF j SKIP LOCKED", "<4><6>")
+		if e := pgerror.As(j.connect().query(context.Background(), openJobs+"FOR UPDATE OF j NOWAIT")); e == nil || e.Code != pgerror.LockNotAvailable || !strings.Contains(e.Message, `"job"`) {
+			j.Errorf("NOWAIT: %v", e)
+		}
+		y.do(j, "SELECT FROM queue WHERE id = 0 FOR SHARE")
+		j.want(z, openJobs+"FOR UPDATE SKIP LOCKED", "")
+		if got := j.locked("job"); got != "<2><4>" {
+			j.Errorf("a job stays locked whose queue was skipped: %s", got)
+		}
+		x.do(j, "DELETE FROM job WHERE id = 2; COMMIT")
+		y.do(j, "UPDATE job SET n = 1 WHERE id = 4; COMMIT")
+		z.do(j, "UPDATE job SET n = 1 WHERE id = 6; COMMIT")
+	})
+}
+
+// TestJoinJudgesUnderLocks has another transaction commit before each step of a statement that locks rows of a join: the statement
+// comes before it or behind it, and does not fail, though its transaction cannot be executed again.
+func TestJoinJudgesUnderLocks(t *testing.T) {
+	const (
+		first = "SELECT '<' || j.id || ':' || n || '>' FROM job j JOIN queue q ON q.id = j.queue WHERE q.open AND n < 9 ORDER BY j.id LIMIT 1 FOR UPDATE OF j"
+		add   = "WITH u AS (UPDATE job SET n = n + 1 FROM queue q WHERE q.id = job.queue AND q.open AND job.id IN (2, 8) RETURNING job.id, n) " +
+			"SELECT '<' || id || ':' || n || '>' FROM u"
+	)
+	for _, level := range []string{"SERIALIZABLE", "READ COMMITTED"} {
+		for _, c := range []struct{ statement, other, want string }{
+			{first, "UPDATE job SET n = 5 WHERE id = 2", "<2:5>"},
+			{first, "UPDATE job SET n = 9 WHERE id = 2", "<4:0>"},
+			{first, "UPDATE job SET queue = 1 WHERE id = 2", "<4:0>"},
+			{first, "DELETE FROM job WHERE id = 2", "<4:0>"},
+			{first + " SKIP LOCKED", "UPDATE job SET n = 5 WHERE id = 2", "<2:5>"},
+			{first + " SKIP LOCKED", "UPDATE job SET n = 9 WHERE id = 2", "<4:0>"},
+			{first + " SKIP LOCKED", "UPDATE job SET queue = 1 WHERE id = 2", "<4:0>"},
+			{add, "UPDATE job SET n = 5 WHERE id = 2", "<2:6>"},
+			{add, "UPDATE job SET queue = 1 WHERE id = 2", ""},
+			{add, "UPDATE job SET id = 8 WHERE id = 2", "<8:1>"},
+		} {
+			for before, met := int64(1), true; met; before++ {
+				j := newJobs(t, level)
+				x, y := j.started(), j.connect()
+				x.do(t, "SELECT FROM job WHERE id = 5 FOR UPDATE")
+				var steps atomic.Int64
+				met = false
+				j.world.SetHook(func(string, object.PartitionID) error {
+					if steps.Add(1) == before {
+						met = y.query(context.Background(), "SELECT FROM job WHERE id = 2 FOR UPDATE NOWAIT; "+c.other) == nil
+					}
+					return nil
+				})
+				got := j.values(x, c.statement)
+				j.world.SetHook(nil)
+				if x.do(t, "UPDATE job SET n = 1 WHERE id = 5; COMMIT"); met && got != c.want {
+					t.Errorf("%s: %s\nwith %s before step %d: %q, want %q", level, c.statement, c.other, before, got, c.want)
+				}
+			}
+		}
+	}
+}
+
+// TestLockedJoinIsSerializable holds that what a join that locks has told counts as read, and what was read before it.
+func TestLockedJoinIsSerializable(t *testing.T) {
+	const notes = "SELECT FROM job j JOIN note ON note.job = j.id FOR UPDATE OF j SKIP LOCKED"
+	for _, c := range []struct{ before, other, behind string }{
+		{openJobs + "FOR UPDATE OF j", "INSERT INTO job VALUES (8, 0, 0)", ""},
+		{openJobs + "FOR UPDATE OF j", "UPDATE job SET queue = 0 WHERE id = 1", ""},
+		{openJobs + "LIMIT 1 FOR UPDATE OF j SKIP LOCKED", "UPDATE queue SET open = false", ""},
+		{notes, "INSERT INTO note VALUES (2, 2)", ""},
+		{"SELECT n FROM job WHERE id = 1", "UPDATE job SET n = 1 WHERE id = 1", openJobs + "FOR UPDATE OF j; "},
+	} {
+		j := newJobs(t, "SERIALIZABLE")
+		j.connect().do(t, "CREATE TABLE note (id int PRIMARY KEY, job int); INSERT INTO note VALUES (1, 2)")
+		x := j.started()
+		x.do(t, c.before)
+		j.connect().do(t, c.other)
+		err := x.query(context.Background(), c.behind+"UPDATE job SET n = 1 WHERE id = 2; COMMIT")
+		if e := pgerror.As(err); e == nil || e.Code != pgerror.SerializationFailure {
+			t.Errorf("%s, then %s: %v", c.before, c.other, err)
+		}
+	}
+}
+
+// TestJoinIsNotStarved changes all rows that are not locked before each step of a statement.
+func TestJoinIsNotStarved(t *testing.T) {
+	j := newJobs(t, "SERIALIZABLE")
+	x, y := j.connect(), j.connect()
+	var busy atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "lock" && busy.CompareAndSwap(false, true) {
+			defer busy.Store(false)
+			return y.query(context.Background(), "UPDATE job SET n = n + 1 WHERE id IN (SELECT id FROM job FOR UPDATE SKIP LOCKED)")
+		}
+		return nil
+	})
+	x.do(t, "UPDATE job SET n = -n - 1 FROM queue q WHERE q.id = job.queue AND q.open")
+	j.world.SetHook(nil)
+	j.want(x, "SELECT '<' || id || '>' FROM job WHERE n < 0 ORDER BY id", "<2><4><6>")
+}
+
+// TestWritersOfJoinsDoNotFail has transactions change different rows by joins that read all of them.
+func TestWritersOfJoinsDoNotFail(t *testing.T) {
+	withJobs(t, func(j *jobs) {
+		var wait sync.WaitGroup
+		for n := range 6 {
+			c := j.connect()
+			update := fmt.Sprintf("; UPDATE job SET n = n + 1 FROM queue q WHERE q.id + 0 = job.queue + 0 AND q.open = %t; COMMIT", n%2 == 0)
+			wait.Go(func() {
+				for range 30 {
+					if err := c.query(context.Background(), j.begin+update); err != nil {
+						j.Errorf("writer %d: %v", n, err)
+						return
+					}
+				}
+			})
+		}
+		wait.Wait()
+		j.want(j.connect(), "SELECT DISTINCT '<' || n || '>' FROM job", "<90>")
+	})
+}
+
+// TestWorkersTakeEachJobOnce has workers empty a queue that is joined with other tables: nobody fails for what the others do.
+func TestWorkersTakeEachJobOnce(t *testing.T) {
+	const next = "SELECT j.id FROM job j JOIN queue q ON q.id = j.queue JOIN payload p ON p.job = j.id WHERE q.open AND n = 0 " +
+		"ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED"
+	withJobs(t, func(j *jobs) {
+		setup := j.connect()
+		setup.do(j, `INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(7, 200) g;
+			CREATE TABLE payload (job int PRIMARY KEY); INSERT INTO payload SELECT id FROM job`)
+		taken := make([][]string, 6)
+		var wait sync.WaitGroup
+		for n := range taken {
+			c := j.connect()
+			wait.Go(func() {
+				for {
+					take := "; SELECT '<' || id || '>' FROM (" + next + ") s"
+					if n%2 == 1 {
+						take = "; UPDATE job SET n = 1 WHERE id = (" + next + ") RETURNING '<' || id || '>'"
+					}
+					err := c.query(context.Background(), j.begin+take)
+					id := strings.Trim(marked.FindString(c.take()), "<>")
+					if err == nil && id != "" {
+						taken[n] = append(taken[n], id)
+						err = c.query(context.Background(), fmt.Sprintf("UPDATE job SET n = 2 WHERE id = %s; DELETE FROM payload WHERE job = %[1]s; COMMIT", id))
+					}
+					if err != nil {
+						j.Errorf("worker %d: %v", n, err)
+					}
+					if err != nil || id == "" {
+						return
+					}
+				}
+			})
+		}
+		wait.Wait()
+		all := slices.Sorted(slices.Values(slices.Concat(taken...)))
+		if count := len(all); count != 100 || len(slices.Compact(all)) != 100 {
+			j.Errorf("%d jobs were taken: %v", count, taken)
+		}
+	})
+}

@@ -1,0 +1,206 @@
+package optimize
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A scan locks the rows that it gives. Where a join, a condition or a LIMIT above it may drop some of them, it reads without
+// locks, and a plan.LockRows locks those that are left.
+
+// lockOf is how a relation is locked; nil: not at all.
+func (l *leaf) lockOf() *plan.Lock {
+	if t, ok := l.rel.(*logical.Table); ok {
+		return t.Lock
+	}
+	return nil
+}
+
+// lockedLater are the tables that a LockRows over a tree reads again, and those of them that are read as drafts; none where
+// the scans can do the locking.
+func (j *joining) lockedLater(tree node, q *logical.Select) (tables []*leaf, drafts leaves) {
+	var skipping leaves
+	drops := q.Limit != nil
+	for number := range surely(tree).each {
+		l := j.all[number]
+		if l.lockOf() == nil {
+			continue
+		}
+		tables = append(tables, l)
+		drops = drops || !j.keepsAll(tree, l) || slices.ContainsFunc(l.conds, func(c condition) bool { return !Remote(c.Expr) })
+		if l.lockOf().Skips() {
+			skipping.add(number)
+		}
+	}
+	if len(tables) == 0 || !drops && len(tables) == 1 {
+		return nil, nil
+	}
+	drafts = j.determined(tree, skipping)
+	for number := range drafts.each {
+		if l := j.all[number]; l.lockOf() == nil {
+			tables = append(tables, l)
+		}
+	}
+	return tables, drafts
+}
+
+// determined adds to some relations the tables of which a tree has just one row for each of theirs, by a unique key.
+func (j *joining) determined(tree node, known leaves) leaves {
+	conds := innerConditions(tree)
+	for more := !known.empty(); more; {
+		more = false
+		for number := range surely(tree).each {
+			l := j.all[number]
+			t, ok := l.rel.(*logical.Table)
+			if !ok || known.has(number) {
+				continue
+			}
+			var key []int
+			for _, c := range conds {
+				_, own := j.equalSides(c, known, l.self)
+				if column := keptColumn(own); column != nil && !slices.Contains(key, column.Index-t.Base) {
+					key = append(key, column.Index-t.Base)
+				}
+			}
+			if _, unique := t.Table.UniqueKey(key); unique {
+				known.add(number)
+				more = true
+			}
+		}
+	}
+	return known
+}
+
+// innerConditions are conditions of joins that hold for all rows of a tree.
+func innerConditions(n node) (conds []condition) {
+	switch n := n.(type) {
+	case *outerJoin:
+		if n.kind != plan.FullJoin {
+			return innerConditions(n.left)
+		}
+	case *group:
+		conds = slices.Clone(n.conds)
+		for _, item := range n.items {
+			conds = append(conds, innerConditions(item)...)
+		}
+	}
+	return conds
+}
+
+// identifying are the columns by which an object is found again: its key, and its revision where all of it has to be what it was.
+func identifying(t *logical.Table) (columns []*expr.Column) {
+	for _, k := range t.Table.PrimaryKey {
+		c := &t.Table.Columns[k]
+		columns = append(columns, expr.NewColumn(t.Base+k, c.Type, c.Name))
+	}
+	if t.Lock != nil && t.Lock.Judged {
+		c := &catalog.SystemColumns[catalog.RevisionColumn]
+		columns = append(columns, expr.NewColumn(t.Base+len(t.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
+	}
+	return columns
+}
+
+// keepsFound reports whether a join ends with looking up rows of a locked table by their keys, and gives all that it finds.
+func keepsFound(s plan.Stage) bool {
+	join, ok := s.(*plan.Join)
+	if !ok || join.Arrays == nil || join.Cond != nil || join.Kind != plan.InnerJoin {
+		return false
+	}
+	scan, ok := join.Right.(*plan.Scan)
+	return ok && scan.Lock != nil && scan.Access.Keys()
+}
+
+// rowLocking is a LockRows that has no place in the stages yet.
+type rowLocking struct {
+	stage   *plan.LockRows
+	columns [][]expr.Expr // of each of its tables, over the rows of the join
+}
+
+// lockRows has the scans of some tables leave the locking to a stage over the rows of their join.
+func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocking, error) {
+	out := &rowLocking{stage: &plan.LockRows{}}
+	for _, l := range tables {
+		t := l.rel.(*logical.Table)
+		for _, scan := range j.scans[t] {
+			scan.Above, scan.Draft = out.stage, drafts.has(l.number)
+		}
+		where, err := allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !Remote(c.Expr) }))
+		if err != nil {
+			return nil, err
+		}
+		scan, err := j.scanOf(t, where)
+		if err != nil {
+			return nil, err
+		}
+		columns := identifying(t)
+		for _, id := range slices.Sorted(maps.Keys(j.needed)) {
+			if j.of(id) == l && !slices.ContainsFunc(columns, func(c *expr.Column) bool { return c.Index == id }) {
+				columns = append(columns, j.needed[id])
+			}
+		}
+		var joined []expr.Expr
+		for _, c := range columns {
+			scan.Program.Project = append(scan.Program.Project, c.At(c.Index-t.Base))
+			joined = append(joined, c.At(rows.position(c.Index)))
+		}
+		scan.Columns = len(columns)
+		j.planner.Programs = append(j.planner.Programs, &scan.Program)
+		out.stage.Tables, out.columns = append(out.stage.Tables, plan.LockedTable{Scan: scan}), append(out.columns, joined)
+	}
+	j.planner.locksRows = true
+	return out, nil
+}
+
+// carry adds to the columns of some rows those that the locking needs.
+func (r *rowLocking) carry(rows []expr.Expr) []expr.Expr {
+	places := map[int]int{}
+	for at, x := range rows {
+		if c, ok := x.(*expr.Column); ok {
+			places[c.Index] = at
+		}
+	}
+	for i, columns := range r.columns {
+		t := &r.stage.Tables[i]
+		for _, x := range columns {
+			at, there := places[x.(*expr.Column).Index]
+			if !there {
+				at, rows = len(rows), append(rows, x)
+			}
+			t.Columns = append(t.Columns, at)
+		}
+	}
+	return rows
+}
+
+// lockAll locks all rows of the join, before they are grouped.
+func (p *pipeline) lockAll() {
+	for i, columns := range p.locks.columns {
+		t := &p.locks.stage.Tables[i]
+		for _, x := range columns {
+			t.Columns = append(t.Columns, x.(*expr.Column).Index)
+		}
+	}
+	p.lock(nil)
+}
+
+// lockFirst sorts rows, and locks as many as the query's limit needs.
+func (p *pipeline) lockFirst(order []command.Order) {
+	if len(order) > 0 {
+		p.stage = &plan.Sort{Input: p.stage, Order: order} // of all rows: the first ones may be left out
+	}
+	if l := p.q.Limit; l == nil || !l.WithTies { // how many ties there are the limit alone knows: they are locked above it
+		p.lock(p.bounded())
+	}
+}
+
+func (p *pipeline) lock(limit *plan.Limit) {
+	s := p.locks.stage
+	s.Input, s.Limit = p.stage, limit
+	p.stage, p.locks = s, nil
+}
