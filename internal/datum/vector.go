@@ -2,6 +2,7 @@ package datum
 
 import (
 	"math"
+	"slices"
 	"unsafe"
 )
 
@@ -11,9 +12,19 @@ type Vector struct {
 	kind  Kind  // of those that are not NULL
 	scale int64 // of numerics
 	text  []byte
-	wide  []int64 // numbers, or where texts end
-	small []int32 // after Pack: the same, where all fit
 	nulls []uint64
+	// values are numbers, or where texts end. With a dictionary they are places in it, and that says where the texts end.
+	values     packedInts
+	dictionary []int32
+}
+
+// packedInts are integers in as few bytes as their differences need. One of the lists has them.
+type packedInts struct {
+	least, most int64
+	u8          []uint8 // less least
+	u16         []uint16
+	u32         []uint32
+	wide        []int64 // as they are; all are here before pack
 }
 
 // Append adds a value, which is copied. It reports false where the vector cannot hold it beside the others.
@@ -30,70 +41,137 @@ func (v *Vector) Append(d *Datum) bool {
 	}
 	switch d.kind {
 	case KindBool, KindInt, KindFloat, KindNumeric, KindDate, KindTime, KindTimestamp, KindTimestampTZ:
-		v.wide = append(v.wide, d.n)
+		v.values.wide = append(v.values.wide, d.n)
 		return true
 	case KindText, KindBytes, KindCIText:
 		if d.n != 0 || len(v.text)+len(d.s) > math.MaxInt32 {
 			return false
 		}
 		v.text = append(v.text, d.s...)
-		v.wide = append(v.wide, int64(len(v.text)))
+		v.values.wide = append(v.values.wide, int64(len(v.text)))
 		return true
 	}
 	return false
 }
 
 func (v *Vector) appendNull() {
-	at := len(v.wide)
+	at := len(v.values.wide)
 	for len(v.nulls) <= at/64 {
 		v.nulls = append(v.nulls, 0)
 	}
 	v.nulls[at/64] |= 1 << (at % 64)
-	v.wide = append(v.wide, int64(len(v.text)))
+	v.values.wide = append(v.values.wide, int64(len(v.text)))
 }
+
+func (v *Vector) isNull(i int) bool { return i/64 < len(v.nulls) && v.nulls[i/64]>>(i%64)&1 == 1 }
 
 // Pack is called when all values are there.
 func (v *Vector) Pack() {
-	v.text = append([]byte(nil), v.text...)
-	for _, n := range v.wide {
-		if n != int64(int32(n)) {
-			v.wide = append([]int64(nil), v.wide...)
-			return
+	all := v.values.wide
+	if len(v.text) > 0 {
+		v.makeDictionary()
+	} else if len(v.nulls) > 0 { // they take the number of another value, so that they do not widen the range
+		some := int64(0)
+		for i, n := range all {
+			if !v.isNull(i) {
+				some = n
+			}
+		}
+		for i := range all {
+			if v.isNull(i) {
+				all[i] = some
+			}
 		}
 	}
-	v.small = make([]int32, len(v.wide))
-	for i, n := range v.wide {
-		v.small[i] = int32(n)
+	v.text = slices.Clone(v.text)
+	v.values.pack()
+}
+
+// makeDictionary keeps each text once, if there are few.
+func (v *Vector) makeDictionary() {
+	ends := v.values.wide
+	places, codes := make(map[string]int64), make([]int64, len(ends))
+	var text []byte
+	var dictionary []int32
+	start := int64(0)
+	for i, end := range ends {
+		s := v.text[start:end]
+		code, known := places[string(s)]
+		if !known {
+			if code = int64(len(dictionary)); code > math.MaxUint8 {
+				return
+			}
+			text = append(text, s...)
+			places[string(s)], dictionary = code, append(dictionary, int32(len(text)))
+		}
+		codes[i], start = code, end
 	}
-	v.wide = nil
+	v.text, v.dictionary, v.values.wide = text, dictionary, codes
+}
+
+func (p *packedInts) pack() {
+	all := p.wide
+	if p.wide = nil; len(all) == 0 {
+		return
+	}
+	p.least, p.most = slices.Min(all), slices.Max(all)
+	switch span := uint64(p.most - p.least); {
+	case span <= math.MaxUint8:
+		p.u8 = narrowed[uint8](all, p.least)
+	case span <= math.MaxUint16:
+		p.u16 = narrowed[uint16](all, p.least)
+	case span <= math.MaxUint32:
+		p.u32 = narrowed[uint32](all, p.least)
+	default:
+		p.wide = slices.Clone(all)
+	}
+}
+
+func narrowed[T uint8 | uint16 | uint32](all []int64, least int64) []T {
+	out := make([]T, len(all))
+	for i, n := range all {
+		out[i] = T(n - least)
+	}
+	return out
+}
+
+func (p *packedInts) at(i int) int64 {
+	switch {
+	case p.u8 != nil:
+		return p.least + int64(p.u8[i])
+	case p.u16 != nil:
+		return p.least + int64(p.u16[i])
+	case p.u32 != nil:
+		return p.least + int64(p.u32[i])
+	}
+	return p.wide[i]
 }
 
 // Bytes is the memory that the values take.
 func (v *Vector) Bytes() int {
-	return len(v.text) + 8*len(v.wide) + 4*len(v.small) + 8*len(v.nulls)
+	p := &v.values
+	return len(v.text) + len(p.u8) + 2*len(p.u16) + 4*len(p.u32) + 8*len(p.wide) + 4*len(v.dictionary) + 8*len(v.nulls)
 }
 
 // Load sets d to a value. Texts are the vector's.
 func (v *Vector) Load(i int, d *Datum) {
-	if i/64 < len(v.nulls) && v.nulls[i/64]>>(i%64)&1 == 1 {
+	if v.isNull(i) {
 		*d = Datum{}
 		return
 	}
-	n := v.number(i)
+	n := v.values.at(i)
 	if len(v.text) == 0 {
 		*d = Datum{kind: v.kind, n: n, m: v.scale}
 		return
 	}
-	start := int64(0)
-	if i > 0 {
-		start = v.number(i - 1)
+	start, end := int64(0), n
+	switch {
+	case v.dictionary != nil:
+		if end = int64(v.dictionary[n]); n > 0 {
+			start = int64(v.dictionary[n-1])
+		}
+	case i > 0:
+		start = v.values.at(i - 1)
 	}
-	*d = Datum{kind: v.kind, s: unsafe.String(unsafe.SliceData(v.text[start:]), n-start)}
-}
-
-func (v *Vector) number(i int) int64 {
-	if v.small != nil {
-		return int64(v.small[i])
-	}
-	return v.wide[i]
+	*d = Datum{kind: v.kind, s: unsafe.String(unsafe.SliceData(v.text[start:]), end-start)}
 }

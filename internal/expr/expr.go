@@ -234,6 +234,10 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 		if e.op >= opIntEq && e.op <= opIntGe {
 			return e.compareInts(env)
 		}
+		if e.op == opInBloom {
+			isTrue, err = e.inBloom(env)
+			return isTrue, false, err
+		}
 		if e.op == opLike || e.op == opNotLike {
 			return e.matches(env)
 		}

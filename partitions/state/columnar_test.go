@@ -21,6 +21,10 @@ func TestColumnsAreTheTable(t *testing.T) {
 		return must(expr.NewAggregate(name, len(args) == 0, args, nil, false, nil))
 	}
 	above := must(expr.NewOperator(">", columnN, expr.NewConst(datum.NewInt(4), datum.Int4)))
+	op := func(name string, a, b expr.Expr) expr.Expr { return must(expr.NewOperator(name, a, b)) }
+	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int4) }
+	several := must(expr.NewAnd(op(">=", number(4500), columnI), op("<", columnN, columnI), op("<>", columnN, number(3)),
+		op("=", op("%", columnI, number(3)), number(1)), op(">", op("+", columnN, columnI), number(99))))
 	programs := []struct {
 		command.Program
 		limit int64
@@ -29,6 +33,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 		{command.Program{GroupBy: []expr.Expr{columnS}, Aggregates: []*expr.Aggregate{aggregate("count"), aggregate("min", columnI)}}, -1},
 		{command.Program{Filter: above, Project: []expr.Expr{columnI, columnN, columnS}, OrderBy: []command.Order{{Column: 1, Descending: true, NullsFirst: true}, {Column: 0}}}, 7},
 		{command.Program{Filter: above, Project: []expr.Expr{columnN}}, -1},
+		{command.Program{Filter: several, Aggregates: []*expr.Aggregate{aggregate("sum", columnI)}}, -1},
 	}
 	compare := func(begin func(*command.Read) *reads.Query) (byColumns int) {
 		for _, p := range programs {

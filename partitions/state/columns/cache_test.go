@@ -11,8 +11,8 @@ func id(table object.TableID, key string) object.ID { return object.NewID(table,
 
 func chunk(table object.TableID, from, to string, rows int) *Chunk {
 	v := new(datum.Vector)
-	for range rows {
-		d := datum.NewInt(1)
+	for i := range rows {
+		d := datum.NewInt(int64(i) << 16) // they take four bytes each
 		v.Append(&d)
 	}
 	v.Pack()

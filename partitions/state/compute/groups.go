@@ -13,7 +13,7 @@ type groups struct {
 	prog    *Program
 	env     *expr.Env
 	byKey   map[string]*group
-	byInt   map[int64]*group // the same, where there is one key, which is an integer
+	byInt   map[int64]*group // in its place, where there is one key, which is an integer
 	inOrder []*group
 	bytes   int    // about
 	large   []bool // aggregates whose states may become large: those of texts and their like
@@ -42,19 +42,22 @@ func (g *groups) clear() {
 	g.byKey, g.byInt = make(map[string]*group), make(map[int64]*group)
 	g.inOrder, g.bytes = nil, 0
 	if len(g.prog.GroupBy) == 0 {
-		g.add(nil, "") // there is one group, also of no rows
+		g.add(nil, 0) // there is one group, also of no rows
 	}
 }
 
-func (g *groups) add(key []datum.Datum, encoded string) *group {
-	n := &group{key: key, states: make([]expr.Accumulator, len(g.prog.Aggregates))}
+// add makes a group, whose key takes so many bytes where it is encoded.
+func (g *groups) add(key []datum.Datum, encoded int) *group {
+	n := &group{key: make([]datum.Datum, len(key)), states: make([]expr.Accumulator, len(g.prog.Aggregates))}
+	for i, v := range key {
+		n.key[i] = v.Clone()
+	}
 	for i, a := range g.prog.Aggregates {
 		n.states[i] = a.New(g.env)
 		g.bytes += n.states[i].Size()
 	}
-	g.byKey[encoded] = n
 	g.inOrder = append(g.inOrder, n)
-	g.bytes += groupOverhead + 2*len(encoded) + 64*len(key)
+	g.bytes += groupOverhead + 2*encoded + 64*len(key)
 	return n
 }
 
@@ -71,23 +74,19 @@ func (g *groups) find(w *Worker) (*group, error) {
 		}
 		w.Values = append(w.Values, v)
 	}
-	isInt := len(w.Values) == 1 && w.Values[0].Kind() == datum.KindInt
-	if isInt {
-		if n := g.byInt[w.Values[0].Int()]; n != nil {
-			return n, nil
+	if len(w.Values) == 1 && w.Values[0].Kind() == datum.KindInt {
+		n := g.byInt[w.Values[0].Int()]
+		if n == nil {
+			n = g.add(w.Values, 0)
+			g.byInt[w.Values[0].Int()] = n
 		}
+		return n, nil
 	}
 	g.key = datum.AppendTuple(g.key[:0], w.Values)
 	n := g.byKey[string(g.key)]
 	if n == nil {
-		key := make([]datum.Datum, len(w.Values))
-		for i, v := range w.Values {
-			key[i] = v.Clone()
-		}
-		n = g.add(key, string(g.key))
-	}
-	if isInt {
-		g.byInt[w.Values[0].Int()] = n
+		n = g.add(w.Values, len(g.key))
+		g.byKey[string(g.key)] = n
 	}
 	return n, nil
 }

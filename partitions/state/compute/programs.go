@@ -24,6 +24,8 @@ type Program struct {
 	Filtered, Last int
 	// Early are the columns that Filter and Sorted refer to.
 	Early datum.Columns
+	// Conditions are the parts of Filter, for Select.
+	Conditions []Condition
 	// Plain are the columns that Project consists of, where a read sends them of each row that Filter accepts. Passed are
 	// those of them that nothing looks at: they are sent as they are stored. Decoded are the others of Needed.
 	Plain           []int
@@ -83,6 +85,7 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	}
 	refer(p.Filter)
 	p.Unsteady = p.Filter != nil && expr.VolatilityOf(p.Filter) == expr.Volatile
+	p.Conditions = conditionsOf(p.Filter, p.Unsteady)
 	for _, e := range p.Project {
 		refer(e)
 	}

@@ -23,14 +23,15 @@ const RowWork = 256
 // Worker evaluates programs. It belongs to one goroutine, and its buffers are
 // used again and again.
 type Worker struct {
-	Env    expr.Env
-	Row    []datum.Datum // Env.Row of single rows
-	Double []datum.Datum // the row that is there, then EXCLUDED
-	both   []datum.Datum // the row as written, then the one that was there
-	Values []datum.Datum
-	Stored []byte // all of Row, encoded, where Program.First has that sent; nil: it is to be encoded
-	Out    []byte
-	room   []byte // of the rows of an answer; see keep
+	Env      expr.Env
+	Row      []datum.Datum // Env.Row of single rows
+	Double   []datum.Datum // the row that is there, then EXCLUDED
+	both     []datum.Datum // the row as written, then the one that was there
+	Values   []datum.Datum
+	Stored   []byte // all of Row, encoded, where Program.First has that sent; nil: it is to be encoded
+	Out      []byte
+	selected []uint16 // see Select
+	room     []byte   // of the rows of an answer; see keep
 
 	// made is what expressions have made for the row at hand, of budget: only beside the log,
 	// where a refusal decides nothing.
@@ -122,10 +123,12 @@ func Resize(row []datum.Datum, n int) []datum.Datum {
 	return row
 }
 
-// Holds evaluates a condition over Env.Row; nil holds. It comes first of what is computed for
-// a row: what was made for the last one does not count any more.
+// NextRow says that what was made for the last row does not count any more.
+func (w *Worker) NextRow() { w.made.Release() }
+
+// Holds evaluates a condition over Env.Row; nil holds. It comes first of what is computed for a row, in the place of NextRow.
 func (w *Worker) Holds(cond expr.Expr) (bool, error) {
-	w.made.Release()
+	w.NextRow()
 	if cond == nil {
 		return true, nil
 	}

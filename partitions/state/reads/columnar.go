@@ -22,13 +22,13 @@ const (
 
 // columnar is the part of a query that reads a whole table by its columns, as far as they are kept or worth it.
 type columnar struct {
-	version     uint64           // of the table
-	reading     *columns.Reading // nil between the chunks of an answer: it may hold what the cache has let go
-	wanted      datum.Columns    // behind those of the table: the keys
-	early, rest []int            // columns that the filter needs, and others that are to be decoded
-	sortsFirst  bool             // these are what the order means; see decodeRest
-	chunk       *columns.Chunk   // under way
-	row         int              // of it
+	version    uint64           // of the table
+	reading    *columns.Reading // nil between the chunks of an answer: it may hold what the cache has let go
+	wanted     datum.Columns    // behind those of the table: the keys
+	loaded     []int            // those of the table
+	sortsFirst bool             // these are what the order means; see decodeRest
+	chunk      *columns.Chunk   // under way
+	row        int              // of it
 }
 
 // startColumns decides whether the table is read by its columns. That is for what needs few of them, or gathers a few rows
@@ -56,11 +56,8 @@ func (q *Query) startColumns(presorted int) error {
 		q.wanted = slices.Clone(p.Early).With(q.t.Columns)
 	}
 	for c := range min(q.wanted.End(), q.t.Columns) {
-		switch {
-		case p.Early.Has(c):
-			q.early = append(q.early, c)
-		case q.wanted.Has(c):
-			q.rest = append(q.rest, c)
+		if q.wanted.Has(c) {
+			q.loaded = append(q.loaded, c)
 		}
 	}
 	return nil
@@ -152,20 +149,16 @@ func (q *Query) visitChunk() (enough error) {
 	if err := w.Env.Spend(columnarWork * int64(k.Rows)); err != nil {
 		return err
 	}
-	for q.row = range k.Rows {
-		for _, c := range q.early {
+	rows, err := w.Select(q.prog.Conditions, k.Columns, k.Rows)
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		q.row = int(row)
+		for _, c := range q.loaded {
 			k.Columns[c].Load(q.row, &w.Row[c])
 		}
-		ok, err := w.Holds(q.prog.Filter)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			continue
-		}
-		for _, c := range q.rest {
-			k.Columns[c].Load(q.row, &w.Row[c])
-		}
+		w.NextRow()
 		if err := q.gather.Add(); err == compute.ErrEnough && !q.gather.Finished {
 			enough = err
 		} else if err != nil {
@@ -175,6 +168,7 @@ func (q *Query) visitChunk() (enough error) {
 			return enough
 		}
 	}
+	q.row = k.Rows - 1
 	return enough
 }
 

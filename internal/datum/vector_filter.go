@@ -1,0 +1,110 @@
+package datum
+
+import "math"
+
+// The filters of a vector take places of rows, and leave in that list those that pass. A test is of the value that was
+// loaded into a Datum, and has to say the same of the same value.
+
+// Filter leaves the rows whose value passes a test. Where there are few values it tests each of them once.
+func (v *Vector) Filter(rows []uint16, value *Datum, test func() (bool, error)) ([]uint16, error) {
+	const null = math.MaxUint8 + 1
+	var tested, passes [null + 1]bool
+	few := v.values.u8 != nil && (len(v.text) == 0 || v.dictionary != nil)
+	kept := rows[:0]
+	for _, row := range rows {
+		code := null
+		if few && !v.isNull(int(row)) {
+			code = int(v.values.u8[row])
+		}
+		if !tested[code] {
+			v.Load(int(row), value)
+			var err error
+			if passes[code], err = test(); err != nil {
+				return nil, err
+			}
+			tested[code] = few
+		}
+		if passes[code] {
+			kept = append(kept, row)
+		}
+	}
+	return kept, nil
+}
+
+// ordered reports whether values are in the order of their numbers.
+func (v *Vector) ordered() bool {
+	switch v.kind {
+	case KindInt, KindNumeric, KindDate, KindTime, KindTimestamp, KindTimestampTZ:
+		return true
+	}
+	return false
+}
+
+// FilterBound is Filter by a test that all values pass up to a bound, or from one on, and NULL does not. It finds the bound by
+// bisection, so it tests values that the vector does not have.
+func (v *Vector) FilterBound(rows []uint16, value *Datum, test func() (bool, error)) (_ []uint16, err error) {
+	if !v.ordered() {
+		return v.Filter(rows, value, test)
+	}
+	passes := func(n int64) (ok bool) {
+		if *value = (Datum{kind: v.kind, n: n, m: v.scale}); err == nil {
+			ok, err = test()
+		}
+		return ok
+	}
+	from, to := v.values.least, v.values.most
+	first, last := passes(from), passes(to)
+	if first != last {
+		low, high := from, to
+		for uint64(high-low) > 1 {
+			if middle := low + int64(uint64(high-low)/2); passes(middle) == first {
+				low = middle
+			} else {
+				high = middle
+			}
+		}
+		if first {
+			to = low
+		} else {
+			from = high
+		}
+	}
+	if err != nil || !first && !last {
+		return rows[:0], err
+	}
+	count := 0
+	for _, row := range rows {
+		if rows[count] = row; uint64(v.values.at(int(row))-from) <= uint64(to-from) {
+			count++
+		}
+	}
+	return v.withoutNulls(rows[:count]), nil
+}
+
+// FilterPairs leaves the rows whose value is less than, equal to, or greater than that of another vector, as far as these pass. It
+// reports false, and does nothing, where their numbers do not tell.
+func (v *Vector) FilterPairs(rows []uint16, other *Vector, less, equal, greater bool) ([]uint16, bool) {
+	if !v.ordered() || v.kind != other.kind || v.scale != other.scale {
+		return rows, false
+	}
+	kept := rows[:0]
+	for _, row := range rows {
+		if a, b := v.values.at(int(row)), other.values.at(int(row)); less && a < b || equal && a == b || greater && a > b {
+			kept = append(kept, row)
+		}
+	}
+	return other.withoutNulls(v.withoutNulls(kept)), true
+}
+
+func (v *Vector) withoutNulls(rows []uint16) []uint16 {
+	if len(v.nulls) == 0 {
+		return rows
+	}
+	kept := rows[:0]
+	for _, row := range rows {
+		if !v.isNull(int(row)) {
+			kept = append(kept, row)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,110 @@
+package compute
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+)
+
+// Condition is a part of a filter, which is judged for many rows before the next one is.
+type Condition struct {
+	expr    expr.Expr
+	columns []int
+	shape   conditionShape
+	// less, equal and greater say where a comparison holds.
+	less, equal, greater bool
+}
+
+type conditionShape uint8
+
+const (
+	anyShape  conditionShape = iota
+	ofValue                  // it follows from the value of one column
+	byBound                  // a column is less, or greater, than a value
+	byColumns                // two columns are compared
+)
+
+// conditionsOf takes a filter apart, unless it is unsteady.
+func conditionsOf(filter expr.Expr, unsteady bool) (all []Condition) {
+	if filter == nil {
+		return nil
+	}
+	parts := []expr.Expr{filter}
+	if and, ok := filter.(*expr.And); ok && !unsteady {
+		parts = and.Args
+	}
+	for _, x := range parts {
+		used := make(map[int]bool)
+		expr.Columns(x, used)
+		c := Condition{expr: x, columns: slices.Collect(maps.Keys(used))}
+		if !unsteady {
+			c.findShape()
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (c *Condition) findShape() {
+	if len(c.columns) == 1 {
+		c.shape = ofValue
+	}
+	call, ok := c.expr.(*expr.Call)
+	if !ok || len(call.Args) != 2 || call.Fn.Volatility != expr.Immutable { // local times are not in the order of their instants
+		return
+	}
+	c.less = call.Op == "<" || call.Op == "<=" || call.Op == "<>"
+	c.equal = call.Op == "<=" || call.Op == "=" || call.Op == ">="
+	c.greater = call.Op == ">" || call.Op == ">=" || call.Op == "<>"
+	left, leftPlain := call.Args[0].(*expr.Column)
+	right, rightPlain := call.Args[1].(*expr.Column)
+	switch {
+	case leftPlain && rightPlain && (c.less || c.equal || c.greater):
+		c.shape, c.columns = byColumns, []int{left.Index, right.Index}
+	case c.less != c.greater && (leftPlain && !expr.HasColumns(call.Args[1]) || rightPlain && !expr.HasColumns(call.Args[0])):
+		c.shape = byBound
+	}
+}
+
+// Select returns the places of those rows of some columns for which all conditions hold. They are valid until the next call.
+func (w *Worker) Select(conditions []Condition, columns []*datum.Vector, count int) (rows []uint16, err error) {
+	w.selected = slices.Grow(w.selected[:0], count)[:count]
+	rows = w.selected
+	for i := range rows {
+		rows[i] = uint16(i)
+	}
+	for i := 0; i < len(conditions) && len(rows) > 0 && err == nil; i++ {
+		if err = w.Env.Spend(int64(len(rows))); err == nil {
+			rows, err = w.filter(&conditions[i], columns, rows)
+		}
+	}
+	return rows, err
+}
+
+func (w *Worker) filter(c *Condition, columns []*datum.Vector, rows []uint16) ([]uint16, error) {
+	test := func() (bool, error) { return w.Holds(c.expr) }
+	switch c.shape {
+	case ofValue:
+		return columns[c.columns[0]].Filter(rows, &w.Row[c.columns[0]], test)
+	case byBound:
+		return columns[c.columns[0]].FilterBound(rows, &w.Row[c.columns[0]], test)
+	case byColumns:
+		if kept, ok := columns[c.columns[0]].FilterPairs(rows, columns[c.columns[1]], c.less, c.equal, c.greater); ok {
+			return kept, nil
+		}
+	}
+	kept := rows[:0]
+	for _, row := range rows {
+		for _, column := range c.columns {
+			columns[column].Load(int(row), &w.Row[column])
+		}
+		if ok, err := test(); err != nil {
+			return nil, err
+		} else if ok {
+			kept = append(kept, row)
+		}
+	}
+	return kept, nil
+}
