@@ -85,7 +85,12 @@ func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64
 		if err != nil {
 			return out, err
 		}
-		out.Runs = append(out.Runs, runs...)
+		for n, run := range runs { // partitions have begun at about the same keys: together their rows are one run
+			if n == len(out.Runs) {
+				out.Runs = append(out.Runs, nil)
+			}
+			out.Runs[n] = append(out.Runs[n], run...)
+		}
 		out.Whole = out.Whole && whole
 	}
 	return out, nil
