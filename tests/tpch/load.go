@@ -1,6 +1,8 @@
 package tpch
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	_ "embed" // the schema and the queries
 	"fmt"
@@ -49,6 +51,9 @@ func Load(ctx context.Context, conn *pgconn.PgConn, d Data) error {
 	return nil
 }
 
+// copyBytes is about how much one COPY takes: each is a transaction, and the tables of scale 1 are too large for one.
+const copyBytes = 16 << 20
+
 func copyTable(ctx context.Context, conn *pgconn.PgConn, d Data, table string) error {
 	rows, to := io.Pipe()
 	written := make(chan struct{})
@@ -56,8 +61,22 @@ func copyTable(ctx context.Context, conn *pgconn.PgConn, d Data, table string) e
 		defer close(written)
 		to.CloseWithError(d.Write(to, table))
 	}()
-	_, err := conn.CopyFrom(ctx, rows, "COPY "+table+" FROM STDIN")
-	rows.Close()
-	<-written
-	return err
+	defer func() {
+		rows.Close()
+		<-written
+	}()
+	var piece bytes.Buffer
+	lines := bufio.NewReader(rows)
+	for ended := false; !ended; {
+		line, err := lines.ReadSlice('\n')
+		if ended = err == io.EOF; err != nil && !ended {
+			return err
+		}
+		if piece.Write(line); ended || piece.Len() >= copyBytes {
+			if _, err := conn.CopyFrom(ctx, &piece, "COPY "+table+" FROM STDIN"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
