@@ -12,6 +12,7 @@ import (
 // build makes the stages of a tree whose rows a query reads. Objects of the locked tables can be found again by these.
 func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error) {
 	j.needed, j.scans = map[logical.ColumnID]*expr.Column{}, map[*logical.Table][]*plan.Scan{}
+	j.wantsFirst = q.Limit != nil && !q.Grouped && len(q.Order) == 0
 	for _, l := range locked {
 		for _, c := range identifying(l.rel.(*logical.Table)) {
 			j.need(c)
@@ -95,7 +96,7 @@ func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 		if l.first != nil && err == nil {
 			p.readFirst(l.first)
 		} else if scan := scanBelow(p.stage); scan != nil && scan.Lock == nil {
-			p.sources = []source{{scan, t, l.self, p.rows}}
+			p.sources = []source{{scan, t.Base, -1, l.self, p.rows}}
 		}
 		j.planner.expect(p.stage, p.rows)
 		return p, err
@@ -111,6 +112,9 @@ func (j *joining) leafPart(l *leaf, more []condition) (*part, error) {
 			return nil, err
 		}
 		p.own(r.Base, len(r.Query.Output), j)
+		if !volatile(r.Query) {
+			p.sources = j.sourcesOf(p.stage, r.Base, l.self)
+		}
 	case *logical.SetOperation:
 		if p.stage, err = j.planner.setOperation(r); err != nil {
 			return nil, err

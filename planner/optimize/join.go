@@ -131,7 +131,7 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 			rest = append(rest, c)
 			continue
 		}
-		keys = append(keys, joinKey{c, l})
+		keys = append(keys, joinKey{c, l, r})
 		l, err := left.over(l)
 		if err != nil {
 			return nil, err
@@ -150,11 +150,15 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 	if mayMerge && off.HashJoin && (mergeScans(s) || mergeSorted(s)) {
 		return s, nil
 	}
-	filter := j.bestFilter(kind, keys, left, right)
-	if (filter == nil || !filter.expected) && mayMerge && right.rows >= manyKept && mergeScans(s) || filter == nil {
-		return s, nil
+	var filter *keyFilter
+	if kind == plan.InnerJoin || kind == plan.SemiJoin {
+		filter = j.bestFilter(keys, left, right)
 	}
-	return s, j.planner.addFilter(s, keys, filter)
+	if (filter == nil || !filter.expected) && mayMerge && right.rows >= manyKept && mergeScans(s) || filter == nil {
+		return s, j.filterRight(s, keys, left, right)
+	}
+	s.Filter, err = j.planner.addFilter(keys, filter)
+	return s, err
 }
 
 // equalSides are the sides of an equality between two parts, in one type; nil where it is none.

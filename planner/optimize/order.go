@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -18,8 +19,9 @@ func (j *joining) groupPart(g *group) (*part, error) {
 	for i := range order {
 		order[i] = i
 	}
+	shortcuts := j.shortcuts(g)
 	if len(order) > 1 && len(order) <= maxOrdered {
-		order = j.order(g)
+		order = j.order(g, shortcuts)
 	}
 	place := make(map[int]int, len(j.all)) // of each relation in the order
 	for at, item := range order {
@@ -27,12 +29,21 @@ func (j *joining) groupPart(g *group) (*part, error) {
 			place[l] = at
 		}
 	}
-	conds := make([][]condition, len(order))
-	for _, c := range g.conds {
-		last := 0
-		for l := range c.of.each {
+	lastOf := func(of leaves) (last int) {
+		for l := range of.each {
 			last = max(last, place[l])
 		}
+		return last
+	}
+	all := slices.Clone(g.conds)
+	for _, s := range shortcuts {
+		if lastOf(s.of) < lastOf(s.via) {
+			all[s.second] = s.condition
+		}
+	}
+	conds := make([][]condition, len(order))
+	for _, c := range all {
+		last := lastOf(c.of)
 		if expr.VolatilityOf(c.Expr) == expr.Volatile {
 			last = len(order) - 1
 		}

@@ -21,12 +21,12 @@ const (
 )
 
 // order chooses in which order the items of a group are joined.
-func (j *joining) order(g *group) []int {
+func (j *joining) order(g *group, shortcuts []shortcut) []int {
 	j.planner.Joins = true
 	if len(g.items) > maxSearched {
 		return j.greedy(g)
 	}
-	return newSearch(j, g).best()
+	return newSearch(j, g, shortcuts).best()
 }
 
 // items is a set of the items of a group.
@@ -42,6 +42,8 @@ type search struct {
 	// ties are sets that conditions are about, and what share of the pairs of rows these let pass.
 	ties  []items
 	share []float64
+	// unless is, for each of them, an item with which it says nothing new; 0: there is none.
+	unless []items
 	// lookUps are, for each item, the ways to find its rows by keys.
 	lookUps [][]keyedJoin
 }
@@ -53,7 +55,7 @@ type keyedJoin struct {
 	table float64 // rows of the table: it does not pay to look up many
 }
 
-func newSearch(j *joining, g *group) *search {
+func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 	n := len(g.items)
 	s := &search{rows: make([]float64, n), scan: make([]float64, n), needs: make([]items, n), lookUps: make([][]keyedJoin, n)}
 	sets := func(l leaves) (out items) {
@@ -86,7 +88,10 @@ func newSearch(j *joining, g *group) *search {
 		}
 	}
 	for _, of := range s.ties {
-		s.share = append(s.share, j.matching(together[of]))
+		s.share, s.unless = append(s.share, j.matching(together[of])), append(s.unless, 0)
+	}
+	for _, c := range shortcuts {
+		s.ties, s.share, s.unless = append(s.ties, sets(c.of)), append(s.share, j.matching([]condition{c.condition})), append(s.unless, sets(c.via))
 	}
 	for i, item := range g.items {
 		if l, ok := item.(*leaf); ok && len(l.waiting) == 0 {
@@ -159,18 +164,19 @@ func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func
 	}
 	rows := j.planner.readingAll(t)
 	add := func(cost float64, columns ...int) {
-		by, n := items(0), 0
-		for ; n < len(columns); n++ {
-			of, known := given[columns[n]]
+		by, first := items(0), len(out)
+		for n, column := range columns {
+			of, known := given[column]
 			if !known {
-				cost = indexLookUpCost
 				break
 			}
-			by |= of
+			if by |= of; by != 0 && n == len(columns)-1 {
+				out = append(out, keyedJoin{by, cost, rows})
+			} else if by != 0 { // the beginning of the key
+				out = append(out, keyedJoin{by, indexLookUpCost, rows})
+			}
 		}
-		if by != 0 {
-			out = append(out, keyedJoin{by, cost, rows})
-		}
+		slices.Reverse(out[first:])
 	}
 	add(lookUpCost, t.Table.PrimaryKey...)
 	for i := range t.Table.Indexes {
@@ -237,7 +243,7 @@ func (s *search) size(set items) float64 {
 		}
 	}
 	for i, of := range s.ties {
-		if of&^set == 0 {
+		if of&^set == 0 && set&s.unless[i] == 0 {
 			rows *= s.share[i]
 		}
 	}

@@ -150,7 +150,7 @@ func (j *joining) lookUpLeft(n *outerJoin) (*part, error) {
 			keys = append(keys, column)
 		}
 	}
-	s := newSearch(j, &group{items: []node{n.left, n.right}, conds: n.on, all: n.all})
+	s := newSearch(j, &group{items: []node{n.left, n.right}, conds: n.on, all: n.all}, nil)
 	if len(s.lookUps[0]) == 0 || s.best()[0] == 0 {
 		return nil, nil
 	}

@@ -60,6 +60,8 @@ type joining struct {
 	needed map[logical.ColumnID]*expr.Column // what is read behind the relations themselves
 	all    []*leaf
 	scans  map[*logical.Table][]*plan.Scan // that were made since build has begun
+	// wantsFirst says that the query may end with the first rows of the join.
+	wantsFirst bool
 	// columns and params are what stands for those of queries that have become part of this one.
 	columns map[logical.ColumnID]expr.Expr
 	params  map[*expr.Param]expr.Expr

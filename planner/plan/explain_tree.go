@@ -320,6 +320,9 @@ func (x *explainer) join(s *Join) *node {
 		n.rows = left.rows * right.rows
 		n.works(n.rows, false)
 	}
+	if f := s.RightFilter; f != nil {
+		n.say("Bloom Filter", expr.Format(f.Param)+" of "+expr.Format(s.LeftKeys[f.Key]))
+	}
 	n.joins(s.Kind, s.Cond)
 	x.estimated(n, s)
 	return n

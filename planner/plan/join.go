@@ -50,6 +50,9 @@ type Join struct {
 	Sorted bool
 	// Filter, if not nil, has the right side read before the left one is opened. It is an inner join or a semi-join.
 	Filter *KeyFilter
+	// RightFilter, if not nil, is the same the other way round: first rows of the left side are read ahead, and where that is
+	// all of them partitions leave out right rows. There is no Filter then.
+	RightFilter *KeyFilter
 }
 
 // WholeSide is the right side of a look-up join with all its rows.
@@ -60,12 +63,12 @@ type WholeSide struct {
 	KeyCost int64
 }
 
-// KeyFilter is a semi-join filter: partitions leave out rows of the left side whose key no right row has.
+// KeyFilter is a semi-join filter: partitions leave out rows of one side whose key no row of the other has.
 type KeyFilter struct {
 	Key int // which of the join's keys
-	// Most is how many right rows there may be for it to be made: it would leave out too few otherwise.
+	// Most is how many rows the other side may have for it to be made: it would leave out too few otherwise.
 	Most int
-	// Param is the expr.Bloom of the right side's values. A Scan of the left side has it among its Filters.
+	// Param is the expr.Bloom of the other side's values. A Scan has it among its Filters.
 	Param *expr.Param
 }
 

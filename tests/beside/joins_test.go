@@ -26,6 +26,11 @@ func TestJoinMethods(t *testing.T) {
 		}
 	}
 	const surprise = "generate_series(1, (SELECT 9000)) g" // has more rows than it is taken to have
+	const uses = "(SELECT part, count(*) AS n FROM line GROUP BY part) u"
+	// The lines of a head are in several partitions, and each of these is sampled at the same keys.
+	if got := rowsOf(t, conn, "SELECT 'about right' FROM pg_stats WHERE tablename = 'line' AND attname = 'head' AND n_distinct BETWEEN -0.7 AND -0.3"); !strings.Contains(got, "about right") {
+		t.Errorf("ANALYZE has not found that there are two lines for each head: %s", got)
+	}
 	for _, c := range []struct{ plan, query, plain string }{
 		{"Merge Join", "SELECT count(*), sum(amount), max(note) FROM head h JOIN line l ON l.head = h.id AND l.no <= h.kind", ""},
 		{"Merge Left Join", "SELECT count(*), count(amount), sum(amount) FROM head h LEFT JOIN line l ON l.head = h.id", ""},
@@ -33,6 +38,14 @@ func TestJoinMethods(t *testing.T) {
 		{"Merge Semi Join", "SELECT count(*), sum(no) FROM line l WHERE EXISTS (SELECT FROM head WHERE id = l.head)", ""},
 		{"in_bloom(l.part", "SELECT count(*), sum(amount) FROM line l JOIN part p ON p.id = l.part WHERE p.name = 'p3'",
 			"SELECT count(*), sum(amount) FROM line l JOIN part p ON p.id = l.part + 0 WHERE p.name = 'p3'"},
+		{"in_bloom(line.part", "SELECT count(*), sum(id) FROM part p WHERE name = 'p7' AND NOT EXISTS (SELECT FROM line WHERE part = p.id AND no = 1 AND amount < p.id)",
+			"SELECT count(*), sum(id) FROM part p WHERE name = 'p7' AND NOT EXISTS (SELECT FROM line WHERE part + 0 = p.id AND no = 1 AND amount < p.id)"},
+		{"in_bloom(u.part", "SELECT count(*), count(n), sum(n) FROM part p LEFT JOIN " + uses + " ON u.part = p.id WHERE name = 'p7'",
+			"SELECT count(*), count(n), sum(n) FROM part p LEFT JOIN " + uses + " ON u.part + 0 = p.id WHERE name = 'p7'"},
+		{"in_bloom(u.part", "SELECT count(*), sum(n) FROM part p JOIN " + uses + " ON u.part = p.id WHERE name = 'p7'",
+			"SELECT count(*), sum(n) FROM part p JOIN " + uses + " ON u.part + 0 = p.id WHERE name = 'p7'"},
+		{"(p.id = h.kind)", "SELECT count(*), sum(amount) FROM head h, line l, part p WHERE h.kind = l.part AND l.part = p.id AND p.name = 'p7' AND h.id < 30",
+			"SELECT count(*), sum(amount) FROM head h, line l, part p WHERE h.kind = l.part + 0 AND l.part = p.id + 0 AND p.name = 'p7' AND h.id < 30"},
 		{"Hash Join After Rows", "SELECT count(*), count(note), max(note) FROM " + surprise + " LEFT JOIN head h ON h.id = g * 7", ""},
 		{"Hash Join After Rows", "SELECT count(*) FROM " + surprise + " WHERE NOT EXISTS (SELECT FROM head WHERE id = g AND kind < 50)", ""},
 	} {

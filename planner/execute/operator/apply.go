@@ -18,7 +18,11 @@ type applied struct {
 }
 
 func (r *Runtime) openApply(s *plan.Apply) (Rows, error) {
-	return r.openLoop(s.Kind, s.Left, s.Right, s.Cond, &applied{run: r, plan: s, memory: r.Memory("The join")})
+	left, err := r.Open(s.Left)
+	if err != nil {
+		return nil, err
+	}
+	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, &applied{run: r, plan: s, memory: r.Memory("The join")})
 }
 
 func (a *applied) begin(ctx context.Context, left []datum.Datum) error {

@@ -47,7 +47,7 @@ func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
 	var err error
 	if s.Filter != nil {
 		j.lefts = filteredLefts{}
-	} else if j.left, err = r.Open(s.Left); err != nil {
+	} else if j.left, err = r.openLeft(s); err != nil {
 		return nil, err
 	}
 	j.right = table{env: r.Env, memory: &j.memory, keys: len(s.RightKeys)}

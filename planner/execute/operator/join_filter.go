@@ -20,8 +20,9 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 	if r.lefts = (&allLefts{begun: true}); fits && len(r.right.entries) == 0 {
 		return nil, false, nil
 	}
-	if fits && len(r.right.entries) <= r.plan.Filter.Most {
-		if err := r.makeFilter(ctx); err != nil {
+	if f := r.plan.Filter; fits && len(r.right.entries) <= f.Most {
+		key := func(i int) (datum.Datum, error) { return r.right.row(int32(i))[f.Key], nil }
+		if err := r.run.makeFilter(ctx, f, &r.memory, len(r.right.entries), key); err != nil {
 			return nil, false, err
 		}
 	}
@@ -36,25 +37,94 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 	return r.lefts.next(ctx, r)
 }
 
-// makeFilter makes the Bloom filter of the right rows.
-func (r *joinRows) makeFilter(ctx context.Context) error {
-	size := expr.BloomBytes(len(r.right.entries))
-	params := int64(len(r.run.Env.Params)) * datum.SlotBytes // see Filtered
-	if err := r.memory.Need(ctx, 2*int64(size)+params); err != nil {
+// makeFilter makes the Bloom filter of so many values.
+func (r *Runtime) makeFilter(ctx context.Context, f *plan.KeyFilter, memory *Memory, count int, value func(int) (datum.Datum, error)) error {
+	size := expr.BloomBytes(count)
+	params := int64(len(r.Env.Params)) * datum.SlotBytes // see Filtered
+	if err := memory.Need(ctx, 2*int64(size)+params); err != nil {
 		return err
 	}
-	bloom, f := make(expr.Bloom, size), r.plan.Filter
-	for i := range r.right.entries {
-		if err := r.run.Env.Spend(rowWork); err != nil {
+	bloom := make(expr.Bloom, size)
+	for i := range count {
+		if err := r.Env.Spend(rowWork); err != nil {
 			return err
 		}
-		bloom.Add(r.run.Env, r.right.row(int32(i))[f.Key])
+		v, err := value(i)
+		if err != nil {
+			return err
+		}
+		bloom.Add(r.Env, v)
 	}
-	if r.run.filters == nil {
-		r.run.filters = map[*expr.Param]datum.Datum{}
+	if r.filters == nil {
+		r.filters = map[*expr.Param]datum.Datum{}
 	}
-	r.run.filters[f.Param] = datum.NewBytes(bloom)
+	r.filters[f.Param] = datum.NewBytes(bloom)
 	return nil
+}
+
+// openLeft opens the left side of a join.
+func (r *Runtime) openLeft(s *plan.Join) (Rows, error) {
+	left, err := r.Open(s.Left)
+	if err != nil || s.RightFilter == nil {
+		return left, err
+	}
+	return &filteringRows{run: r, plan: s, input: left, memory: r.Memory("The join")}, nil
+}
+
+// filteringRows are the left rows of a join with a RightFilter, which is made before the first of them is given out.
+type filteringRows struct {
+	run          *Runtime
+	plan         *plan.Join
+	input        Rows
+	ahead        Kept
+	memory       Memory
+	begun, ended bool
+}
+
+// Next implements Rows.
+func (r *filteringRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if !r.begun {
+		r.begun = true
+		if err := r.readAhead(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	if row, ok, _ := r.ahead.Next(ctx); ok || r.ended {
+		return row, ok, nil
+	}
+	return r.input.Next(ctx)
+}
+
+// readAhead reads rows as long as they are few, and makes the filter if there are no more.
+func (r *filteringRows) readAhead(ctx context.Context) error {
+	f, room := r.plan.RightFilter, arena{}
+	for fits := true; fits && len(r.ahead.Rows) <= f.Most; {
+		row, ok, err := r.input.Next(ctx)
+		if err != nil {
+			return err
+		}
+		if r.ended = !ok; r.ended {
+			return r.run.makeFilter(ctx, f, &r.memory, len(r.ahead.Rows), func(i int) (datum.Datum, error) {
+				r.run.Env.Row = r.ahead.Rows[i]
+				return r.plan.LeftKeys[f.Key].Eval(r.run.Env)
+			})
+		}
+		r.ahead.Rows = append(r.ahead.Rows, room.clone(row))
+		if fits = r.memory.used < r.memory.limit/4; fits {
+			if fits, err = r.memory.Fits(ctx, RowBytes(row)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Close implements Rows.
+func (r *filteringRows) Close() {
+	r.input.Close()
+	r.ahead.Close()
+	r.memory.Release()
+	delete(r.run.filters, r.plan.RightFilter.Param)
 }
 
 // Filtered returns the parameters of a scan with the filters that joins have made for it.

@@ -29,7 +29,11 @@ type merged struct {
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
 	m := &merged{run: r, plan: s, memory: r.Memory("The join")}
 	m.peers = r.store(&m.memory)
-	return r.openLoop(s.Kind, s.Left, s.Right, s.Cond, m)
+	left, err := r.openLeft(s)
+	if err != nil {
+		return nil, err
+	}
+	return r.openLoop(left, s.Kind, s.Left, s.Right, s.Cond, m)
 }
 
 func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {

@@ -32,11 +32,8 @@ type candidates interface {
 	close()
 }
 
-func (r *Runtime) openLoop(kind plan.JoinKind, left, right plan.Stage, cond expr.Expr, c candidates) (*loopRows, error) {
-	rows, err := r.Open(left)
-	if err != nil {
-		return nil, err
-	}
+// openLoop joins rows, which are those of the stage left.
+func (r *Runtime) openLoop(rows Rows, kind plan.JoinKind, left, right plan.Stage, cond expr.Expr, c candidates) (*loopRows, error) {
 	out, err := r.room(left.Width() + right.Width())
 	if err != nil {
 		rows.Close()

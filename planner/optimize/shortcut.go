@@ -1,0 +1,57 @@
+package optimize
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// shortcut is a = c, where a group says a = b and b = c: the relations of a and c can be joined before that of b. Any two of
+// the three say all.
+type shortcut struct {
+	condition
+	via    leaves // the relation of b
+	second int    // the place of b = c among the group's conditions
+}
+
+// shortcuts are those of a group, for columns of three of its items that are equal to each other and to no others.
+func (j *joining) shortcuts(g *group) (all []shortcut) {
+	if len(g.items) < 3 || len(g.items) > maxSearched {
+		return nil
+	}
+	in := map[logical.ColumnID][]int{} // the equalities that a column is in
+	for i, c := range g.conds {
+		if l, r := equalColumns(c.Expr); l != nil {
+			in[l.Index], in[r.Index] = append(in[l.Index], i), append(in[r.Index], i)
+		}
+	}
+	other := func(cond int, b *expr.Column) *expr.Column {
+		l, r := equalColumns(g.conds[cond].Expr)
+		if l.Index == b.Index {
+			return r
+		}
+		return l
+	}
+	item := func(c *expr.Column) int {
+		return slices.IndexFunc(g.items, func(n node) bool { return n.relations().meets(j.condition(c).of) })
+	}
+	for i, cond := range g.conds {
+		l, r := equalColumns(cond.Expr)
+		for _, b := range []*expr.Column{l, r} {
+			if b == nil || len(in[b.Index]) != 2 || in[b.Index][0] != i {
+				continue
+			}
+			second := in[b.Index][1]
+			a, c := other(i, b), other(second, b)
+			ia, ib, ic := item(a), item(b), item(c)
+			if len(in[a.Index])+len(in[c.Index]) != 2 || min(ia, ib, ic) < 0 || ia == ib || ib == ic || ia == ic {
+				continue
+			}
+			if x, err := expr.NewOperator("=", a, c); err == nil {
+				all = append(all, shortcut{j.condition(x), j.condition(b).of, second})
+			}
+		}
+	}
+	return all
+}
