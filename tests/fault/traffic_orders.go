@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 
@@ -76,6 +77,8 @@ func (t *orders) step(c *client) {
 		change("DELETE FROM purchase WHERE id = $1", order)
 	case way < 18:
 		_ = t.byIndex(c)
+	case way == 18 && c.transactions:
+		t.audit(c, customer)
 	default:
 		_ = t.look(c)
 	}
@@ -100,6 +103,33 @@ func (*orders) buy(c *client, customer, order int64) {
 				}
 			}
 			return nil
+		})
+	})
+}
+
+// audit joins all three tables within a transaction, and then gives one order of a customer another line.
+func (*orders) audit(c *client, customer int64) {
+	const (
+		wrong = "SELECT p.id FROM purchase p LEFT JOIN customer c ON c.id = p.customer LEFT JOIN line l ON l.id = p.id WHERE p.customer = $1 " +
+			"GROUP BY p.id, p.total HAVING count(c.id) = 0 OR p.total IS DISTINCT FROM sum(l.amount)"
+		last = "SELECT p.id, p.total, l.n FROM customer c JOIN purchase p ON p.customer = c.id JOIN line l ON l.id = p.id WHERE c.id = $1 " +
+			"ORDER BY p.id, l.n DESC LIMIT 1 FOR UPDATE OF p"
+	)
+	c.run(fmt.Sprintf("audit of customer %d", customer), func(ctx context.Context, o *operation) error {
+		return o.transaction(ctx, "BEGIN", func() error {
+			var order, total, line int64
+			if err := o.conn.QueryRow(ctx, wrong, customer).Scan(&order); err == nil {
+				return wrongAnswer(fmt.Sprintf("order %d has no customer, or is not the sum of its lines", order))
+			} else if !errors.Is(err, pgx.ErrNoRows) {
+				return err
+			}
+			if err := o.conn.QueryRow(ctx, last, customer).Scan(&order, &total, &line); errors.Is(err, pgx.ErrNoRows) {
+				return gaveUp("no order")
+			} else if err != nil {
+				return err
+			}
+			_, err := o.conn.Exec(ctx, "WITH l AS (INSERT INTO line VALUES ($1, $2, 1)) UPDATE purchase SET total = $3 WHERE id = $1", order, line+1, total+1)
+			return err
 		})
 	})
 }
