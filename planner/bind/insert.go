@@ -158,6 +158,13 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 		return x, nil
 	}
 	c := &n.table.Columns[col]
+	if of := viewDefault(n.target.views, col); of != nil {
+		if use, err := n.explicit(col); err != nil {
+			return nil, err
+		} else if use {
+			c = of
+		}
+	}
 	x, err := defaultOf(c)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -486,7 +487,12 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr) error {
 		return pgerror.New(pgerror.GeneratedAlways, "column %q can only be updated to DEFAULT", c.Name).
 			WithDetail("Column %q is a generated column.", c.Name)
 	}
-	if _, ok := value.(*ast.Default); ok {
+	_, byDefault := value.(*ast.Default)
+	if views := a.target.views; byDefault && len(views) > 0 && !c.Always { // what is below the view has no say
+		if x, err = defaultOf(cmp.Or(viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
+			return err
+		}
+	} else if byDefault {
 		if serial = c.Serial; serial {
 			a.binder.needSequence(c)
 			x = expr.NewConst(datum.Null, c.Type)

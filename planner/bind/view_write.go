@@ -243,6 +243,18 @@ func (w *written) column(name ast.Ident) (int, error) {
 	return 0, w.fixed(i)
 }
 
+// viewDefault is the column of the first of some views that gives a column of the table a default; nil: none does.
+func viewDefault(views []writtenView, column int) *catalog.Column {
+	for _, l := range views {
+		for i, c := range l.columns {
+			if own := &l.view.Columns[i]; c == column && own.Default != nil && !own.Hidden {
+				return own
+			}
+		}
+	}
+	return nil
+}
+
 // fixed is the error that a column of the view cannot be written.
 func (w *written) fixed(i int) error {
 	v := w.views[0].view

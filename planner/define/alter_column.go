@@ -224,7 +224,7 @@ func (a *alterer) alterColumn(x *ast.AlterColumn) error {
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
 		}
 		c.Serial, c.Sequence, c.NewSequence, c.Default = false, 0, nil, nil
-		if seq := a.binder.drawsFrom(x.Expr); seq != nil && c.Type.IsInteger() {
+		if seq := a.binder.drawsFrom(x.Expr); seq != nil && c.Type.IsInteger() && a.table.View == nil {
 			c.Serial, c.Sequence = true, seq.OID
 		} else if x.Change == ast.SetDefault {
 			if c.Default, err = a.binder.columnDefault(c, x.Expr, x.Text); err != nil {

@@ -239,10 +239,11 @@ func (b *binder) altered(s *ast.AlterTable) (*catalog.Table, error) {
 		return t, nil
 	}
 	for _, action := range s.Actions {
+		if x, ok := action.(*ast.AlterColumn); ok && t.IsView() && (x.Change == ast.SetDefault || x.Change == ast.DropDefault) {
+			continue
+		}
 		switch action.(type) {
 		case *ast.RenameTable, *ast.RenameColumn, *ast.SetSchema, *ast.SetOwner, *ast.SetOptions:
-		case *ast.AlterColumn:
-			return nil, pgerror.NotSupported("a default of a column of a %s", t.Kind())
 		default:
 			return nil, pgerror.New(pgerror.WrongObjectType, "this ALTER action cannot be performed on relation \"%s\"", t.Name).
 				WithDetail("This operation is not supported for %ss.", t.Kind())
