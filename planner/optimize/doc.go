@@ -12,7 +12,7 @@
 //
 // A join looks up the rows that few others ask for (lookup.go), merges large tables that are joined by their primary keys
 // (merge.go), and else keeps one side in a hash table; where that has few keys, partitions leave out rows of the other side
-// by a Bloom filter (keyfilter.go).
+// by a Bloom filter, and so they do for a small left side of an outer join (keyfilter.go).
 //
 // Of a join that is ordered by columns of one table and has a LIMIT, first rows of that table are joined alone, if these
 // are enough (first.go).

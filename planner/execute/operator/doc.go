@@ -7,6 +7,8 @@
 //	defer rows.Close()
 //	row, ok, err := rows.Next(ctx) // valid until the next call
 //
+// Rows are passed one by one: the calls cost about 1 % of large queries (docs/performance.md).
+//
 // An operator pulls from its inputs when it is pulled from, so that a LIMIT ends all below it.
 // All of an execution belongs to one goroutine and shares one expr.Env: each operator sets
 // Env.Row right before it evaluates over it. Loops that may give nothing for long call
