@@ -23,6 +23,9 @@ type admission struct {
 	open  []admitted // from the first that has no outcome on
 	reads []*readSet
 	aged  uint64 // counts latches
+	small uint64 // counts the commands that steps give way to
+
+	pace pace
 }
 
 // admitted is a command in the log, or on its way there.
@@ -39,11 +42,19 @@ type entry struct {
 	number   uint64 // of its first command
 	commands int
 	proposal replication.Proposal
+	began    time.Time // of a step of a large transaction; else zero
 }
 
 // enter puts a command into the queue, behind all that were let in before. It waits while a
 // latch keeps it out. An error says that it is not in the log, and will not be. cost is that of state.Machine.Cost.
 func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (entry, error) {
+	var began time.Time
+	if isStep(body, cost) {
+		if err := a.awaitStep(ctx); err != nil {
+			return entry{}, err
+		}
+		began = time.Now()
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.reads) > 0 {
@@ -55,7 +66,7 @@ func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, en
 	if err != nil {
 		return entry{}, err
 	}
-	return entry{a, a.note(p, body), 1, proposal}, nil
+	return entry{a, a.note(p, body), 1, proposal, began}, nil
 }
 
 // enterJointly is enter of commands that are executed jointly. addressed are the same, and
@@ -120,6 +131,9 @@ func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
 	}
 	n := a.first + uint64(len(a.open)-a.head)
 	a.open = append(a.open, admitted{partition: p, body: body})
+	if isSmall(body) {
+		a.small++
+	}
 	if len(a.reads) > 0 {
 		w := writesOf(body)
 		for _, s := range a.reads {
@@ -152,6 +166,9 @@ func (a *admission) end(number uint64, commands int) {
 // that waits in the queue of the state machine has none yet: the caller calls endAfter then.
 func (e entry) result(ctx context.Context) (any, error) {
 	outcome, err := e.proposal.Result(ctx)
+	if !e.began.IsZero() {
+		e.a.pace.took(time.Since(e.began))
+	}
 	switch _, waits := outcome.(*state.Pending); {
 	case waits:
 	case errors.Is(err, replication.ErrUndecided):

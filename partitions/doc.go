@@ -74,6 +74,7 @@
 // caller's context, and proposes what they change. All commands of a group enter its log in one place, so what changes meanwhile
 // is known, and is evaluated again; after a few rounds who would change more waits. What
 // changes more than an entry may is staged in several, and others' entries go between.
+// While others write, the steps of large transactions enter the log one at a time, with pauses (pace.go).
 //
 // # Locks of sessions
 //

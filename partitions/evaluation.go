@@ -18,7 +18,7 @@ const (
 	// others' go between.
 	entryChanges  = 4096
 	entryBytes    = 1 << 20
-	stagedChanges = 1024
+	stagedChanges = 256
 	// evaluatedBytes bounds what an evaluation keeps before it stages that.
 	evaluatedBytes = 16 << 20
 	// optimisticRounds is how often a command is evaluated anew because something has changed

@@ -59,7 +59,9 @@ func split(part *command.Part) []chunk {
 		e := &part.Effects[i]
 		s.room(len(e.ID) + len(e.Row) + 32)
 		s.now.part.Effects = append(s.now.part.Effects, *e)
-		s.targets++
+		if s.targets++; e.Kind != command.EffectNone && e.Revision != 0 { // what is replaced takes longer
+			s.targets += chunkTargets/stagedChanges - 1
+		}
 	}
 	for i, w := range part.Writes {
 		s.write(i, w)

@@ -35,6 +35,8 @@ const (
 	entryCost  = 1
 	// entryBytes is how much of long entries costs as much as one more.
 	entryBytes = 128
+	// coldCost is what it costs more to replace an object of a large transaction: no cache has so many.
+	coldCost = 4
 	// dropCost is that of a table that is dropped, whatever is in it.
 	dropCost = 500
 	// maxCost bounds what one entry of the log writes at once.
@@ -180,9 +182,14 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		for _, w := range b.Part.Writes {
 			cost += m.updateCost(w)
 		}
+		for i := range b.Part.Effects {
+			if (b.More || b.Continues) && b.Part.Effects[i].Revision != 0 {
+				cost += coldCost
+			}
+		}
 	case *command.Conclude:
-		staged, bytes := m.transactions.stagedFor(b)
-		cost = objectCost*staged + bytes/readBytes
+		staged, cold, bytes := m.transactions.stagedFor(b)
+		cost = objectCost*staged + coldCost*cold + bytes/readBytes
 	case *command.InstallTable:
 		cost = objectCost * len(b.Table.Columns)
 	case *command.DropTable:
@@ -199,20 +206,24 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	return time.Duration(cost) * time.Microsecond
 }
 
-// stagedFor is how many effects a Conclude may carry out, and about how many bytes: it ends behind the row that is too much.
-func (l *transactions) stagedFor(b *command.Conclude) (staged, bytes int) {
+// stagedFor is how many effects a Conclude may carry out, how many of them replace objects for a large transaction, and about how many
+// bytes: it ends behind the row that is too much.
+func (l *transactions) stagedFor(b *command.Conclude) (staged, cold, bytes int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	row := 0
 	for _, id := range b.Commit {
 		if t := l.byID[id]; t != nil && t.Staged > 0 {
 			staged, bytes, row = staged+t.Staged, bytes+t.Bytes, max(row, t.Bytes/t.Staged)
+			if t.large && t.replaces {
+				cold += t.Staged
+			}
 		}
 	}
 	if b.Objects > 0 {
 		staged, bytes = min(staged, b.Objects), min(bytes, b.Objects*concludeObjectBytes+row)
 	}
-	return staged, min(bytes, 2*maxConcludeBytes)
+	return staged, min(cold, staged), min(bytes, 2*maxConcludeBytes)
 }
 
 // AtOnce is how many objects of a table one entry has time to write.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -144,5 +145,32 @@ func TestLongEntriesCost(t *testing.T) {
 	}
 	if all, short := deleted(5*rows), deleted(0); all > rows/2 || short != rows {
 		t.Errorf("%d and %d objects are deleted at once", all, short)
+	}
+}
+
+// What a large transaction replaces costs more than what it creates, when it is staged and when it is carried out.
+func TestLargeReplacementsCost(t *testing.T) {
+	const rows = 2 * keptEffects
+	f := newFixture(t, 1).allSlots(1)
+	commit := func(n int, w *command.Write) time.Duration {
+		f.says("prepare", prep(tx(n), two, w), "yes")
+		conclude := &command.Conclude{Commit: []object.TransactionID{tx(n)}}
+		defer f.says("conclude", conclude, "rest 0")
+		return f.m.Cost(conclude)
+	}
+	deletion := createMany(0, rows)
+	deletion.Kind = command.Delete
+	for i := range deletion.Targets {
+		deletion.Targets[i].Row = nil
+	}
+	if created, deleted := commit(1, createMany(0, rows)), commit(2, deletion); deleted <= created {
+		t.Errorf("carried out: %s to create, %s to delete", created, deleted)
+	}
+	stage := func(revision object.Revision) time.Duration {
+		effect := command.Effect{Target: deletion.Targets[0], Kind: command.EffectDelete, Revision: revision}
+		return f.m.Cost(&command.Prepare{More: true, Part: command.Part{Effects: []command.Effect{effect}}})
+	}
+	if absent, present := stage(0), stage(1); present <= absent {
+		t.Errorf("staged: %s without an object, %s with one", absent, present)
 	}
 }

@@ -483,11 +483,11 @@ func (p *preparing) stage() (*command.Vote, error) {
 	if !b.Owner.IsZero() {
 		t.Owner = b.Owner
 	}
+	t.replaces = t.replaces || slices.ContainsFunc(p.on.changed, func(c *stagedCell) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
 	x.acquire(t, &x.print) // as lock has left it
 	revision := object.NewRevision(x.m.partition, x.index, true)
 	for _, c := range p.on.changed {
-		t.replaces = t.replaces || c.base != 0
 		x.stage(t, c.ID, c.effect(revision), c.again)
 	}
 	x.store(t)

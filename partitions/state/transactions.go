@@ -37,6 +37,9 @@ type transaction struct {
 	// next is where those in the store begin that are not carried out yet: what comes before is deleted,
 	// and would have to be passed over each time. nil: not known.
 	next []byte
+	// greatest is the greatest id that it has staged, unless it was loaded from the store: what is behind that is not looked for.
+	greatest object.ID
+	loaded   bool
 }
 
 type stagedEffect struct {
@@ -63,7 +66,7 @@ func byEffectID(e stagedEffect, id object.ID) int { return strings.Compare(strin
 // effect looks up what the transaction has staged for an object. The row must not be
 // changed.
 func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, found bool, err error) {
-	if t == nil || t.Staged == 0 {
+	if t == nil || t.Staged == 0 || id > t.greatest && !t.loaded {
 		return e, false, nil
 	}
 	if !t.large {
@@ -94,6 +97,7 @@ func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool)
 		t.Staged++
 	}
 	t.Bytes += len(e.Record.Row)
+	t.greatest = max(t.greatest, id)
 	l.keep(t, id, e)
 }
 
@@ -295,7 +299,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	if t.Staged == 0 {
 		return nil
 	}
-	t.replaces = true
+	t.replaces, t.loaded = true, true
 	if t.Staged > keptEffects || t.Bytes > keptEffectBytes {
 		t.large = true
 		return nil
