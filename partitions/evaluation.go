@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
 const (
@@ -231,7 +232,7 @@ func (v *evaluation) evaluate(ctx context.Context, locked bool) (*command.Vote, 
 			return refusedVote(command.Withdrawn), nil // it takes more than one entry
 		case len(v.write.Spans) == 0 && v.room > 0 && len(v.changes) > 1 && v.bytes > entryBytes:
 			return refusedVote(command.Withdrawn), nil
-		case len(v.left) == 0 || v.bytes > evaluatedBytes:
+		case len(v.left) == 0 || v.bytes+len(v.changes)*reads.ChangeBytes > evaluatedBytes:
 			return &command.Vote{}, nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -41,5 +42,22 @@ func TestAnswersTakeMemory(t *testing.T) {
 		if budget.Taken() != 0 {
 			t.Errorf("%d bytes are taken", budget.Taken())
 		}
+	}
+}
+
+// TestChangesTakeMemory: what an evaluation changes takes memory also where it has no rows.
+func TestChangesTakeMemory(t *testing.T) {
+	const objects = 2000
+	f := newFixture(t, 1).allSlots(1)
+	f.write(createMany(0, objects))
+	held := memory.Hold{Account: memory.New(memory.Config{Bytes: 64 << 20}).Open()}
+	q := f.m.Evaluate(&command.Evaluate{Write: &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable)}}, &held)
+	defer q.Close()
+	if err := q.Pin(); err != nil {
+		t.Fatal(err)
+	}
+	answer := must(q.Run(context.Background()))
+	if least := objects * int64(unsafe.Sizeof(command.Effect{})); len(answer.Effects) != objects || held.Bytes() < least {
+		t.Errorf("%d bytes are held for %d effects, which take %d", held.Bytes(), len(answer.Effects), least)
 	}
 }

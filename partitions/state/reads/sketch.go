@@ -25,7 +25,7 @@ type sketch struct {
 	bytes        int                   // of the rows that are kept
 	print        conflicts.Fingerprint // of the objects in the spans
 	looked       int
-	kept         int          // bytes of rows
+	kept         int          // bytes of rows and changes
 	held         *memory.Hold // what is beyond freeSketchBytes is taken from it
 }
 
@@ -45,6 +45,9 @@ const sketched = 1
 const maxSketchBytes = 24 << 20
 
 const (
+	// ChangeBytes is about what an object takes that an evaluation changes, beside its id and its row, while that is computed and
+	// until it is proposed.
+	ChangeBytes = 384
 	// freeSketchBytes is what a sketch may keep without being counted: as much as most do.
 	freeSketchBytes = 16 << 10
 )
@@ -161,6 +164,9 @@ func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each
 			return false, nil
 		}
 		if c.Dirty {
+			if err := s.Reserve(len(c.ID) + ChangeBytes); err != nil {
+				return false, err
+			}
 			s.changed = append(s.changed, c)
 		}
 	}
