@@ -170,7 +170,7 @@ func (c Config) withDefaults() Config {
 		c.HoldTime = 50 * time.Millisecond
 	}
 	if c.State.Programs == nil {
-		c.State.Programs = state.NewPrograms()
+		c.State.Programs = state.NewPrograms(c.State.Memory)
 	}
 	if c.RecoverAfter == 0 {
 		c.RecoverAfter = 3 * time.Second

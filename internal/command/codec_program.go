@@ -89,12 +89,16 @@ func AppendProgram(dst []byte, p *Program) []byte {
 }
 
 // DecodeProgram is the inverse of EncodeProgram. The program keeps nothing of b.
-func DecodeProgram(b []byte) (*Program, error) { return DecodeProgramWithin(context.Background(), b) }
+func DecodeProgram(b []byte) (*Program, error) {
+	p, _, err := DecodeProgramWithin(context.Background(), b)
+	return p, err
+}
 
-// DecodeProgramWithin is DecodeProgram for what may be large: it fails soon after ctx has ended.
-func DecodeProgramWithin(ctx context.Context, b []byte) (*Program, error) {
-	r := programReader{reader{b: b}, ctx}
-	p := new(Program)
+// DecodeProgramWithin is DecodeProgram for what may be large: it fails soon after ctx has ended. size is about that of all its
+// expressions (expr.Size).
+func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, err error) {
+	r := programReader{reader: reader{b: b}, ctx: ctx}
+	p = new(Program)
 	for last := byte(0); r.more() && r.err == nil; {
 		part := r.byte()
 		if part < last {
@@ -114,7 +118,10 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (*Program, error) {
 		case partGroupBy:
 			p.GroupBy = append(p.GroupBy, r.expr())
 		case partAggregate:
+			const nodeBytes = 4 // encoded, at least
+			left := len(r.b)
 			p.Aggregates = append(p.Aggregates, r.aggregate())
+			r.size += (left - len(r.b)) / nodeBytes
 		case partOrderBy:
 			o := Order{Column: r.int()}
 			flags := r.byte()
@@ -146,9 +153,9 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (*Program, error) {
 		}
 	}
 	if err := r.done(); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return p, nil
+	return p, r.size, nil
 }
 
 func appendExpr(dst []byte, e expr.Expr) []byte {
@@ -158,7 +165,8 @@ func appendExpr(dst []byte, e expr.Expr) []byte {
 // programReader reads a program.
 type programReader struct {
 	reader
-	ctx context.Context
+	ctx  context.Context
+	size int // of the expressions so far
 }
 
 func (r *programReader) expr() expr.Expr {
@@ -171,6 +179,7 @@ func (r *programReader) expr() expr.Expr {
 		r.fail("expression: " + err.Error())
 		return nil
 	}
+	r.size += expr.Size(e)
 	return e
 }
 

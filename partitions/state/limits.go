@@ -86,7 +86,7 @@ func (l Limits) withDefaults() Limits {
 		l.GroupBytes = 8 << 20
 	}
 	if l.Programs == nil {
-		l.Programs = NewPrograms()
+		l.Programs = NewPrograms(l.Memory)
 	}
 	if l.RecentBytes == 0 {
 		l.RecentBytes = 8 << 20
@@ -103,5 +103,5 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// NewPrograms makes a cache of programs that machines can share.
-func NewPrograms() *compute.Cache { return compute.NewCache(4096) }
+// NewPrograms makes a cache of programs that machines can share. Large ones take from the budget, which may be nil.
+func NewPrograms(budget *memory.Budget) *compute.Cache { return compute.NewCache(4096, budget) }

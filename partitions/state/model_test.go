@@ -499,7 +499,7 @@ func (w *world) replay(f *fixture, want map[string]string) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1), RecentBytes: 16 << 10}, Events{})
+	m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1, nil), RecentBytes: 16 << 10}, Events{})
 	if err := m.Open(space); err != nil {
 		w.t.Fatal(err)
 	}

@@ -1103,7 +1103,7 @@ func (b *bank) replay(f *fixture, want map[string]string) {
 		b.t.Fatal(err)
 	}
 	open := func() *Machine {
-		m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1), RecentBytes: 16 << 10, StagedBytes: -1}, Events{})
+		m := New(object.PartitionID(space.Group()), Limits{Programs: compute.NewCache(1, nil), RecentBytes: 16 << 10, StagedBytes: -1}, Events{})
 		if err := m.Open(space); err != nil {
 			b.t.Fatal(err)
 		}

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // endsAt is a context that ends when it has been asked so often.
@@ -26,17 +29,9 @@ func (c *endsAt) Err() error {
 // TestLargeProgramsAreLoaded holds that the decoding of a large program ends with its statement, also while it waits for another
 // one's, and is done once.
 func TestLargeProgramsAreLoaded(t *testing.T) {
-	terms := make([]expr.Expr, 20_000)
-	for i := range terms {
-		terms[i] = expr.NewColumn(i%100, datum.Bool, "b")
-	}
-	filter, err := expr.NewOr(terms...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := command.AppendProgram(nil, &command.Program{Filter: filter})
-	c := NewCache(8)
-	if err := c.Load(&endsAt{t.Context(), 5}, program); !errors.Is(err, context.Canceled) {
+	program := largeProgram(t, 20_000)
+	c := NewCache(8, nil)
+	if _, err := c.Borrow(&endsAt{t.Context(), 5}, program); !errors.Is(err, context.Canceled) {
 		t.Errorf("a statement that ends meanwhile: %v", err)
 	}
 	if young, _ := c.find(program); young != nil {
@@ -45,15 +40,60 @@ func TestLargeProgramsAreLoaded(t *testing.T) {
 	ended, end := context.WithCancel(t.Context())
 	end()
 	c.loading <- struct{}{}
-	if err := c.Load(ended, program); !errors.Is(err, context.Canceled) {
+	if _, err := c.Borrow(ended, program); !errors.Is(err, context.Canceled) {
 		t.Errorf("a statement that ends while it waits: %v", err)
 	}
 	<-c.loading
-	if err := c.Load(t.Context(), program); err != nil {
+	if _, err := c.Borrow(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
 	loaded, _ := c.find(program)
 	if got, failure := c.Get(program); got == nil || got != loaded {
 		t.Errorf("it is decoded again: %v", failure)
+	}
+}
+
+func largeProgram(t *testing.T, n int) []byte {
+	terms := make([]expr.Expr, n)
+	for i := range terms {
+		terms[i] = expr.NewColumn(i%100, datum.Bool, "b")
+	}
+	filter, err := expr.NewOr(terms...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return command.AppendProgram(nil, &command.Program{Filter: filter})
+}
+
+// Large programs take from the budget while they are used, once for all users, and what stays in the cache is bounded.
+func TestLargeProgramsTakeMemory(t *testing.T) {
+	budget := memory.New(memory.Config{Bytes: 3 * programBytes, Patience: time.Millisecond})
+	c := NewCache(1000, budget)
+	program := largeProgram(t, programBytes/nodeBytes)
+	first, err := c.Borrow(t.Context(), program)
+	taken := budget.Taken()
+	if err != nil || taken < programBytes {
+		t.Fatalf("%d bytes are taken: %v", taken, err)
+	}
+	second, err := c.Borrow(t.Context(), program)
+	if err != nil || budget.Taken() != taken {
+		t.Fatalf("%d bytes are taken for two users, %d for one: %v", budget.Taken(), taken, err)
+	}
+	if _, err := c.Borrow(t.Context(), largeProgram(t, programBytes/nodeBytes+1)); err == nil || AsError(err).Code != pgerror.OutOfMemory {
+		t.Errorf("one more: %v, want 53200", err)
+	}
+	first.Return()
+	if got, _ := c.Get(program); got != second.prog {
+		t.Error("what is in use is decoded again")
+	}
+	second.Return()
+	if young, old := c.find(program); young != nil || old != nil || budget.Taken() != 0 {
+		t.Errorf("it is kept after its use; %d bytes are taken", budget.Taken())
+	}
+	for i := range 5 {
+		_, _ = c.Get(largeProgram(t, programBytes/nodeBytes/2+i))
+	}
+	if kept := len(c.young) + len(c.old); kept != 2 {
+		t.Errorf("%d programs are kept that fill half a generation each", kept)
 	}
 }

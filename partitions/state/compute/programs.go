@@ -3,7 +3,6 @@ package compute
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -49,7 +48,11 @@ type Program struct {
 	// known (expr.Bounded).
 	Nodes   int
 	Bounded bool
+	bytes   int // about what it takes of memory, with its key in a Cache
 }
+
+// nodeBytes is about what a node of an expression takes.
+const nodeBytes = 96
 
 // MaxBoundedBytes bounds a program whose cost is known. It decides only what is proposed, so it may change.
 const MaxBoundedBytes = 16 << 10
@@ -57,11 +60,11 @@ const MaxBoundedBytes = 16 << 10
 var emptyProgram = &Program{Needed: datum.Columns{}, Passed: datum.Columns{}, Decoded: datum.Columns{}, Bounded: true}
 
 func makeProgram(ctx context.Context, b []byte) (*Program, error) {
-	decoded, err := command.DecodeProgramWithin(ctx, b)
+	decoded, size, err := command.DecodeProgramWithin(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	p := &Program{Program: *decoded, aggregated: len(decoded.Aggregates)+len(decoded.GroupBy) > 0}
+	p := &Program{Program: *decoded, bytes: len(b) + size*nodeBytes, aggregated: len(decoded.Aggregates)+len(decoded.GroupBy) > 0}
 	used := make(map[int]bool)
 	refer := func(e expr.Expr) {
 		if e != nil {
@@ -151,114 +154,6 @@ func (p *Program) plainColumns() []int {
 		columns[i] = c.Index
 	}
 	return columns
-}
-
-// Cache keeps decoded programs by their bytes, and time formats by their names.
-// It holds two generations, so that what is used stays. Nothing depends on what it
-// holds but time. The partitions of a node share one.
-type Cache struct {
-	limit   int
-	loading chan struct{} // holds something while Load decodes
-
-	mu      sync.RWMutex // guards what follows
-	young   map[string]*Program
-	old     map[string]*Program
-	bytes   int // of the keys of young
-	formats map[string]*datum.Format
-}
-
-// programBytes bounds the bytes of the programs of one generation.
-const programBytes = 8 << 20
-
-// NewCache makes a cache for so many programs of a generation.
-func NewCache(limit int) *Cache {
-	return &Cache{limit: limit, loading: make(chan struct{}, 1), young: make(map[string]*Program), formats: make(map[string]*datum.Format)}
-}
-
-// Load is called before Get by who works beside the log. It decodes a large program, unless ctx ends, whose error it returns then.
-// That is done for one at a time: the partitions that a statement asks need it once, and all others together take the memory of one.
-func (c *Cache) Load(ctx context.Context, b []byte) error {
-	if len(b) <= MaxBoundedBytes {
-		return nil
-	}
-	if young, old := c.find(b); young != nil || old != nil {
-		return nil
-	}
-	select {
-	case c.loading <- struct{}{}:
-		defer func() { <-c.loading }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if _, failure := c.get(ctx, b); failure != nil { // Get will say so, if it is the program's
-		return ctx.Err()
-	}
-	return nil
-}
-
-func (c *Cache) find(b []byte) (young, old *Program) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	if young = c.young[string(b)]; young == nil {
-		old = c.old[string(b)]
-	}
-	return young, old
-}
-
-// Get returns the program of the bytes. An error is for the client.
-func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) { return c.get(context.Background(), b) }
-
-func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
-	if len(b) == 0 {
-		return emptyProgram, nil
-	}
-	p, old := c.find(b)
-	if p != nil {
-		return p, nil
-	}
-	if p = old; p == nil {
-		var err error
-		if p, err = makeProgram(ctx, b); err != nil {
-			return nil, AsError(err)
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.young) >= c.limit || c.bytes+len(b) > programBytes {
-		c.old, c.young, c.bytes = c.young, make(map[string]*Program), 0
-	}
-	if _, there := c.young[string(b)]; !there {
-		c.young[string(b)] = p
-		c.bytes += len(b)
-	}
-	return p, nil
-}
-
-// maxFormats bounds the formats that are kept.
-const maxFormats = 1024
-
-// format returns the format of a session.
-func (c *Cache) format(text string) (*datum.Format, *pgerror.Error) {
-	if text == "" || text == "UTC" {
-		return nil, nil
-	}
-	c.mu.RLock()
-	f := c.formats[text]
-	c.mu.RUnlock()
-	if f != nil {
-		return f, nil
-	}
-	f, err := datum.ParseFormat(text)
-	if err != nil {
-		return nil, AsError(err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.formats) >= maxFormats {
-		clear(c.formats)
-	}
-	c.formats[text] = f
-	return f, nil
 }
 
 // AsError makes an error of evaluation one that a client may see.

@@ -102,6 +102,14 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 		if left, err := c.departed(r); err != nil || left {
 			return false, nil, err
 		}
+		loan, err := c.Programs.Borrow(c.Ctx, r.Program)
+		if err != nil {
+			if failure := pgerror.As(err); failure != nil {
+				return false, failure, nil
+			}
+			return false, nil, err
+		}
+		defer loan.Return()
 	}
 	prog, failure := c.Programs.Get(r.Program)
 	if failure == nil {

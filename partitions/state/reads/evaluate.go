@@ -144,9 +144,11 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 	q.taken = 0
 	on := newSketch(ctx, s, view.Overlay, q.held)
 	defer func() { q.taken = on.counted() }()
-	if err := q.m.Programs.Load(ctx, write.Program); err != nil {
+	loan, err := q.m.Programs.Borrow(ctx, write.Program)
+	if err != nil {
 		return err
 	}
+	defer loan.Return()
 	o := new(writes.Writing)
 	refusal, failure := o.Begin(write, on, q.schema, q.m.Programs, w)
 	if refusal != nil || failure != nil {

@@ -29,6 +29,7 @@ type Query struct {
 	started   bool
 	done      bool
 	prog      *compute.Program
+	loan      *compute.Loan // of prog
 	desk      *desk
 	worker    *compute.Worker // of desk
 	*scope                    // of desk
@@ -154,7 +155,8 @@ func (q *Query) Close() {
 	if q.joins != nil {
 		q.joins.close()
 	}
-	q.gather, q.joins, q.targets, q.columnar = compute.Gatherer{}, nil, nil, nil
+	q.loan.Return()
+	q.gather, q.joins, q.targets, q.columnar, q.loan = compute.Gatherer{}, nil, nil, nil, nil
 }
 
 // Held is about what the read keeps in memory until its next chunk: rows that had no room,
@@ -249,8 +251,11 @@ func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
 // that the read names.
 func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	q.started = true
-	if err := q.m.Programs.Load(ctx, q.read.Program); err != nil {
-		return err
+	if q.loan == nil {
+		var err error
+		if q.loan, err = q.m.Programs.Borrow(ctx, q.read.Program); err != nil {
+			return err
+		}
 	}
 	prog, failure := q.m.Programs.Get(q.read.Program)
 	if failure != nil {
