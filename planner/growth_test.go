@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -108,5 +109,68 @@ func TestPreparedPlansTakeMemory(t *testing.T) {
 	}
 	if after := held("DEALLOCATE p"); after != 0 {
 		t.Errorf("%d bytes are held at the end", after)
+	}
+}
+
+// allocated is how many bytes a function allocates.
+func allocated(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
+// sessionAfter opens a small session, and executes statements in it.
+func sessionAfter(t *testing.T, statements ...string) (run func(sql string) error) {
+	t.Helper()
+	run, _ = smallSession(t)
+	for _, sql := range statements {
+		if err := run(sql); err != nil {
+			t.Fatalf("%.60s: %v", sql, err)
+		}
+	}
+	return run
+}
+
+// TestOrsArePlannedInLinearTime: not each OR of a condition is tried with indexes beside all the others.
+func TestOrsArePlannedInLinearTime(t *testing.T) {
+	for _, index := range []string{"INDEX", "UNIQUE INDEX"} {
+		run := sessionAfter(t, "CREATE TABLE t (id int PRIMARY KEY, a int, b int)", "CREATE "+index+" ON t (a)")
+		planned := func(ors int) uint64 {
+			return allocated(func() {
+				if err := run("SELECT 1 FROM t WHERE " + numbered(ors, "(a = # OR b = #)", " AND ")); err != nil {
+					t.Fatal(err)
+				}
+			})
+		}
+		if few, many := planned(250), planned(1000); many > 7*few {
+			t.Errorf("%s: %d bytes are allocated for 250 ORs, and %d for 1000", index, few, many)
+		}
+	}
+}
+
+// TestDomainOfWideTableIsRefusedEarly: a condition that makes a table too large is not copied for each column first.
+func TestDomainOfWideTableIsRefusedEarly(t *testing.T) {
+	const columns, nodes = 500, 3000
+	run := sessionAfter(t, "CREATE DOMAIN d AS int", "CREATE TABLE wide ("+numbered(columns, "c# d", ",")+")")
+	var err error
+	bytes := allocated(func() { err = run("ALTER DOMAIN d ADD CHECK (greatest(" + numbered(nodes, "VALUE", ",") + ") > 0)") })
+	if sqlState(err) != pgerror.ProgramLimitExceeded || bytes > columns*nodes*16 {
+		t.Errorf("%v after %d bytes, want 54000", err, bytes)
+	}
+}
+
+// TestDomainChecksBelongToTheirStatement: the condition that ALTER TABLE tests a default with has the statement's deadline
+// and memory. At their ends these would refuse the value.
+func TestDomainChecksBelongToTheirStatement(t *testing.T) {
+	run := sessionAfter(t, "CREATE TABLE t (id int PRIMARY KEY)",
+		"CREATE DOMAIN large AS text CHECK (length(repeat(VALUE, 30000000)) < 0)",
+		"CREATE DOMAIN slow AS text CHECK (greatest("+numbered(1000, "md5(VALUE) = '#'", ",")+"))")
+	if err := run("ALTER TABLE t ADD COLUMN v large DEFAULT 'a'"); sqlState(err) != pgerror.OutOfMemory {
+		t.Errorf("large: %v, want 53200", err)
+	}
+	if err := run("SET statement_timeout = 50; ALTER TABLE t ADD COLUMN v slow DEFAULT repeat('a', 900000)"); sqlState(err) != pgerror.QueryCanceled {
+		t.Errorf("slow: %v, want 57014", err)
 	}
 }
