@@ -2,6 +2,7 @@ package planner
 
 import (
 	"container/list"
+	"context"
 	"encoding/binary"
 	"sync"
 
@@ -80,7 +81,7 @@ func (c *planCache) put(key planKey, p *plan.Plan) bool {
 		return false
 	}
 	// The plan is a part of what planning takes.
-	size := int(dialect.Weight(key.text)/4+planWeight(p)) + len(p.Params)*paramSize
+	size := int(dialect.Weight(context.Background(), key.text)/4+planWeight(p)) + len(p.Params)*paramSize
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans.put(key, p, size)

@@ -20,7 +20,7 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.Text, erro
 	s.skimmed = s.skimmed[:0]
 	ctx, cancel := s.within(ctx)
 	defer cancel()
-	if err := s.planning.Set(ctx, dialect.Weight(query)); err != nil {
+	if err := s.planning.Set(ctx, dialect.Weight(ctx, query)); err != nil {
 		return nil, s.clientError(ctx, err)
 	}
 	texts, err := dialect.Split(ctx, query)

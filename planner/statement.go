@@ -81,7 +81,7 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 		}
 		types[i] = t
 	}
-	if err := s.planning.Set(ctx, dialect.Weight(query)); err != nil {
+	if err := s.planning.Set(ctx, dialect.Weight(ctx, query)); err != nil {
 		return err
 	}
 	texts, err := dialect.Split(ctx, query)
@@ -232,7 +232,7 @@ func (st *statement) source() string {
 // use takes the memory that a statement holds which was read from a text.
 func (s *Session) use(ctx context.Context, st *statement, source string) error {
 	st.since = s.functions.StatementTime
-	if st.weight = dialect.Weight(source); st.sql {
+	if st.weight = dialect.Weight(context.Background(), source); st.sql {
 		st.whole = strings.Clone(source)
 	}
 	st.planWeight = planWeight(st.plan)

@@ -278,3 +278,18 @@ func BenchmarkScan(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/10000, "ns/object")
 }
+
+// A read of many objects ends with its context, also where none of them is there.
+func TestReadOfAbsentObjectsEnds(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	ended, end := context.WithCancel(t.Context())
+	end()
+	q := f.m.Begin(&command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: -1, Targets: createMany(0, 1000).Targets})
+	defer q.Close()
+	if err := q.Pin(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := q.Next(ended); !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, want the context's error", err)
+	}
+}

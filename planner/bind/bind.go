@@ -303,21 +303,27 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if e, ok := p.Root.(*plan.Explain); ok && e.Analyze {
 		p.LocksRows = queried.LocksRows
 	}
-	if err := b.fold(queried); err != nil {
-		return err
-	}
 	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // the optimizer may have given up looking for a better plan
 		return context.Cause(b.Context)
+	}
+	if err := b.fold(queried); err != nil {
+		return err
 	}
 	p.ConstantBytes = b.constants + b.folder.Made
 	// Those of queries within others come behind these, and what they need is computed before.
 	for _, prog := range slices.Backward(b.optimizer.Programs) {
+		if b.Context.Err() != nil {
+			return context.Cause(b.Context)
+		}
 		if err := b.hide(prog); err != nil {
 			return err
 		}
 	}
 	b.hidden = append(b.hidden, b.optimizer.Number(queried, len(b.params.Types())+len(b.hidden))...)
 	for _, prog := range b.optimizer.Programs {
+		if b.Context.Err() != nil {
+			return context.Cause(b.Context)
+		}
 		encode(prog)
 	}
 	p.Params, p.Places = b.params.Types(), b.params.Places()

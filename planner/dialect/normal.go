@@ -8,12 +8,16 @@ import (
 
 // Normalize returns a statement without its comments and with $n in place of its constants, cut to most bytes,
 // and a number for it that is not 0. Statements have the same number, on all nodes, if they differ in nothing but
-// constants, comments, white space and the case of words.
+// constants, comments, white space and the case of words. What is behind normalTokens does not count.
 //
 // What is no value stays: the 1 of ORDER BY 1, and the 20 of varchar(20).
 func Normalize(text string, most int) (normal string, id int64) {
 	n := normalizer{lexer: lexer{src: text}, next: lastParam(text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
-	for t := n.read(); t.kind != kindEnd; t = n.read() {
+	for range normalTokens {
+		t := n.read()
+		if t.kind == kindEnd {
+			break
+		}
 		if len(n.out) > 0 && len(n.out) < most {
 			n.space(text[n.last.end:t.start])
 		}
@@ -35,6 +39,9 @@ func Normalize(text string, most int) (normal string, id int64) {
 	}
 	return strings.ToValidUTF8(string(n.out[:min(len(n.out), most)]), ""), int64(n.hash | 1)
 }
+
+// normalTokens bounds the tokens that are read, which takes a few milliseconds that nobody can interrupt.
+const normalTokens = 1 << 14
 
 // normalizer goes through the tokens of a statement.
 type normalizer struct {
@@ -149,20 +156,21 @@ func among(t *token, words ...string) bool {
 
 func isNumber(t token) bool { return t.kind == kindInteger || t.kind == kindNumeric }
 
-// lastParam is the highest number of a parameter in a text; 0 if there is none.
+// lastParam is the highest number of a parameter among the first normalTokens of a text; 0 if there is none.
 func lastParam(text string) (last int) {
 	if !strings.Contains(text, "$") {
 		return 0
 	}
 	l := lexer{src: text}
-	for {
+	for range normalTokens {
 		t, err := l.next()
 		if err != nil || t.kind == kindEnd {
-			return last
+			break
 		}
 		if t.kind == kindParam {
 			number, _ := strconv.Atoi(t.text)
 			last = max(last, number)
 		}
 	}
+	return last
 }

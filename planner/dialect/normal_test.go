@@ -1,6 +1,9 @@
 package dialect
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestNormalize(t *testing.T) {
 	for text, want := range map[string]string{
@@ -28,13 +31,14 @@ func TestNormalize(t *testing.T) {
 }
 
 func TestNumbersOfStatements(t *testing.T) {
-	seen := make(map[int64]string)
+	seen, long := make(map[int64]string), "SELECT 1"+strings.Repeat(", 1", normalTokens)
 	for _, same := range [][]string{
 		{"SELECT a FROM t WHERE id = 1", `select  "a" from T /* x */ where id=-2`, "SELECT a FROM t WHERE id = $1"},
 		{"SELECT a FROM t WHERE id = 1 ORDER BY 1", "SELECT a FROM t WHERE id = 2 ORDER BY 1;"},
 		{"SELECT a FROM t WHERE id = 1 ORDER BY 2"},
 		{"SELECT a b FROM t"},
 		{"SELECT ab FROM t"},
+		{long, long + ", $7 FROM t"},
 	} {
 		_, id := Normalize(same[0], 8) // what is cut off counts, too
 		if other, taken := seen[id]; taken {

@@ -1,5 +1,7 @@
 package dialect
 
+import "context"
+
 // What reading and planning takes, as measured: lists of numbers and rows of VALUES are the
 // heaviest words, strings are copied a few times.
 const (
@@ -8,16 +10,16 @@ const (
 )
 
 // Weight is about the memory, in bytes, that a query string takes while it is read and
-// planned, with its plan. It looks no further than Parse would.
-func Weight(query string) int64 {
+// planned, with its plan. It looks no further than Parse would, and no further than Parse will where ctx ends.
+func Weight(ctx context.Context, query string) int64 {
 	weight := weightOfByte * int64(len(query))
 	if len(query) < 1024 { // not worth a look: a word in three bytes
 		return weight + weightOfWord*int64(len(query))/3
 	}
 	l := lexer{src: query}
-	for range MaxTokens {
+	for i := range MaxTokens {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd {
+		if err != nil || t.kind == kindEnd || i%1024 == 1023 && ctx.Err() != nil {
 			break
 		}
 		weight += weightOfWord

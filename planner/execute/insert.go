@@ -233,6 +233,9 @@ func (in *insertion) build(ctx context.Context) error {
 	if in.n.Source == nil {
 		in.made = make([]plan.Created, 0, len(in.n.Rows))
 		for i := range in.n.Rows {
+			if i%256 == 255 && ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
 			if err := in.add(ctx, i, nil); err != nil {
 				return err
 			}

@@ -303,7 +303,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		}
 	}
 	if len(q.read.Targets) > 0 {
-		return q.resolve()
+		return q.resolve(ctx)
 	}
 	q.spans = command.OrderSpans(q.read.Spans, q.read.Table)
 	if q.read.Lookup != nil {

@@ -39,13 +39,16 @@ func (q *Query) applyView(ctx context.Context, chunk *command.Chunk) error {
 }
 
 // resolve finds the named objects, or refuses the read.
-func (q *Query) resolve() error {
+func (q *Query) resolve(ctx context.Context) error {
 	if q.read.View.Track {
 		q.revisions, q.used = make([]object.Revision, len(q.read.Targets)), make([]command.Used, len(q.read.Targets))
 	}
 	q.targets = make([]target, 0, len(q.read.Targets))
 	kept := 0
 	for i := range q.read.Targets {
+		if i%256 == 255 && ctx.Err() != nil {
+			return ctx.Err()
+		}
 		if err := q.resolveOne(i, &kept); err != nil {
 			return err
 		}
