@@ -174,3 +174,14 @@ func TestDomainChecksBelongToTheirStatement(t *testing.T) {
 		t.Errorf("slow: %v, want 57014", err)
 	}
 }
+
+// TestDoublingQueriesAreEstimatedOnce: the ways from the last query of WITH to the first are not all gone.
+func TestDoublingQueriesAreEstimatedOnce(t *testing.T) {
+	run := sessionAfter(t, "CREATE TABLE t (n int)")
+	for _, operation := range []string{"UNION ALL", "INTERSECT"} {
+		chain := numbered(60, "w@ AS (SELECT n FROM w# "+operation+" SELECT n FROM w#)", ",")
+		if err := run("WITH w0 AS (SELECT n FROM t), " + chain + " SELECT * FROM w60 WHERE n = 1"); err != nil {
+			t.Errorf("%s: %v", operation, err)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"math"
+
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -141,13 +143,28 @@ func (j *joining) relationRows(r logical.Relation) float64 {
 		return j.queryRows(r.Query)
 	case *logical.Reference:
 		if r.Working { // each step adds about as many
-			return j.queryRows(r.With.Base)
+			return j.namedRows(r.With.Base)
 		}
 		if r.With.Query != nil {
-			return j.queryRows(r.With.Query)
+			return j.namedRows(r.With.Query)
 		}
 	}
 	return unknownRows
+}
+
+// namedRows is queryRows of a query of WITH. That is found once: where each names the one before twice, there are more ways to the
+// first one than can be gone.
+func (j *joining) namedRows(q *logical.Select) float64 {
+	p := j.planner
+	rows, known := p.named[q]
+	if !known {
+		rows = min(j.queryRows(q), math.MaxInt64)
+		if p.named == nil {
+			p.named = make(map[*logical.Select]float64)
+		}
+		p.named[q] = rows
+	}
+	return rows
 }
 
 // queryRows is about how many rows a query has.

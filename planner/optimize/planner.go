@@ -43,9 +43,12 @@ type Planner struct {
 	with        map[*logical.With]int // places in shared
 	working     map[*logical.With]int // numbers of the recursive queries
 	recursions  int
-	steps       int  // see step
-	locksRows   bool // a plan.LockRows was made
-	attempting  bool // a query is planned twice, and those within it are not
+
+	named map[*logical.Select]float64 // see namedRows
+
+	steps      int  // see step
+	locksRows  bool // a plan.LockRows was made
+	attempting bool // a query is planned twice, and those within it are not
 }
 
 // outerBase is where the indexes of outer parameters begin until all others are known.
