@@ -143,7 +143,7 @@ func TestFloods(t *testing.T) {
 					t.Fatalf("when they have left %d goroutines run, %d before, and %d KiB are taken", now, before, taken>>10)
 				}
 			}
-			if peak := node.PeakMemory(); peak > hostilePeak() {
+			if peak := node.PeakMemory(); peak > hostilePeak {
 				t.Errorf("the process took %d MiB", peak>>20)
 			}
 		})

@@ -103,7 +103,20 @@ func (g *generator) recursive(types []datum.Type, depth int) string {
 		}
 		return next + pick(g, []string{"", " WHERE " + r.name + ".c0 < " + fmt.Sprint(g.IntN(100)), " WHERE " + g.condition(1)})
 	})
-	return sql + ") " + g.selected(types, depth-1)
+	sql += ")"
+	by := pick(g, []string{"c0", "c1", "c0, " + r.columns[len(columns)-1].name})
+	if g.chance(3) {
+		sql += " SEARCH " + pick(g, []string{"DEPTH", "BREADTH"}) + " FIRST BY " + by + " SET place"
+	}
+	if g.chance(3) {
+		marks, t := "", datum.Bool
+		if g.chance(3) {
+			marks, t = " TO 'y' DEFAULT 'n'", datum.Text
+		}
+		sql += " CYCLE " + by + " SET looped" + marks + " USING path"
+		g.with[before].columns = append(r.columns, field{"looped", t})
+	}
+	return sql + " " + g.selected(types, depth-1)
 }
 
 // relation makes one with a new name, whose columns are called c0, c1, ...
@@ -183,11 +196,33 @@ func (g *generator) source(depth int) (string, relation) {
 	case g.chance(8):
 		x, t := g.series()
 		return x + " WITH ORDINALITY AS " + name + " (x, n)", relation{name, []field{{"x", t}, {"n", datum.Int8}}}
+	case g.chance(12):
+		return g.rowsFrom()
 	case g.chance(8):
 		return g.catalogTable(name)
 	}
 	t := g.table()
 	return t.name + " AS " + name, relation{name, t.columns}
+}
+
+// rowsFrom writes functions that return rows side by side.
+func (g *generator) rowsFrom() (string, relation) {
+	var calls []string
+	var types []datum.Type
+	for len(calls) == 0 || g.chance(2) {
+		x, t := g.series()
+		if g.chance(4) {
+			t = g.element()
+			x = "jsonb_to_recordset(" + g.leaf(datum.JSONB) + ") AS (a " + t.String() + ")"
+		}
+		calls, types = append(calls, x), append(types, t)
+	}
+	sql := "ROWS FROM (" + strings.Join(calls, ", ") + ")"
+	if g.chance(2) {
+		sql, types = sql+" WITH ORDINALITY", append(types, datum.Int8)
+	}
+	r := g.relation("f", types)
+	return sql + " AS " + r.declared(), r
 }
 
 // catalogTables are relations that tell of the database, with some that are large or costly.

@@ -4,6 +4,7 @@ package operator
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -15,6 +16,9 @@ func (g *generator) begin(name string) []string {
 	wide, child, room := relation{name: name}, relation{name: name + "_child"}, relation{name: name + "_room"}
 	wide.columns = append(wide.columns, field{"id", datum.Int4})
 	for _, t := range g.elements {
+		if t.IsPseudo() {
+			continue
+		}
 		wide.columns = append(wide.columns, field{columnFor(t), t})
 		if array, ok := t.Array(); ok {
 			wide.columns = append(wide.columns, field{columnFor(array), array})
@@ -31,7 +35,7 @@ func (g *generator) begin(name string) []string {
 	return append([]string{"DROP TABLE IF EXISTS " + child.name + ", " + room.name + ", " + name + " CASCADE"}, append(wideTable(wide),
 		fmt.Sprintf("CREATE TABLE %s (id int PRIMARY KEY, parent int REFERENCES %s%s, boss int REFERENCES %[1]s%[3]s, code text%[4]s, grp int DEFAULT 1, n int CHECK (n > -10)%[5]s)",
 			child.name, name, action(), pick(g, []string{"", " UNIQUE"}), pick(g, []string{"", ", UNIQUE (grp, n)"})),
-		fmt.Sprintf("INSERT INTO %s SELECT g, g, g / 2, repeat('c', g), g %% 7, g FROM generate_series(1, 100) g", child.name),
+		fmt.Sprintf("INSERT INTO %s SELECT g, g, (g + 1) / 2, repeat('c', g), g %% 7, g FROM generate_series(1, 100) g", child.name),
 		"CREATE TABLE "+room.name+" (place text, id int, v text, n bigint, PRIMARY KEY (place, id)) WITH (placement = 'least_loaded', 'placement.group' = 'place')",
 		fmt.Sprintf("INSERT INTO %s SELECT 'p' || g %% 5, g, g, g FROM generate_series(1, 100) g", room.name))...)
 }
@@ -103,6 +107,32 @@ func (g *generator) schemaTransaction(name string) []message {
 			"DROP TABLE IF EXISTS "+name+"_renamed, "+name+"_new CASCADE")...), g.simple(g.begin(name)...)...)
 	}
 	return append(list, g.simple("ROLLBACK")...)
+}
+
+// domain makes statements that change a domain while a table has columns of it.
+func (g *generator) domain(name string) []string {
+	g.largest = 1 + g.IntN(largestSize)
+	t, domain, table := g.element(), name+"_domain", name+"_typed"
+	check := func() string {
+		return "CHECK (" + g.alone([]field{{"VALUE", t}}, func() string { return g.condition(2) }) + " OR VALUE IS NULL)"
+	}
+	value := func() string { return g.alone(nil, func() string { return g.value(t, 1) }) }
+	drop := []string{"DROP TABLE IF EXISTS " + table, "DROP DOMAIN IF EXISTS " + domain + " CASCADE"}
+	columns := "id int PRIMARY KEY, v " + domain
+	for i := range g.IntN(1 << g.IntN(11)) {
+		columns += fmt.Sprintf(", c%d %s", i, domain)
+	}
+	list := slices.Concat(drop, []string{fmt.Sprintf("CREATE DOMAIN %s AS %s", domain, t), "CREATE TABLE " + table + " (" + columns + ")"})
+	for range 1 + g.IntN(8) {
+		constraint := fmt.Sprintf("CONSTRAINT k%d", g.IntN(3))
+		list = append(list, pick(g, []string{
+			fmt.Sprintf("INSERT INTO %s (id, v) SELECT g, %s FROM generate_series(1, %d) g ON CONFLICT DO NOTHING", table, value(), 1+g.IntN(200)),
+			"UPDATE " + table + " SET v = DEFAULT", "SELECT (" + value() + ")::" + domain,
+			fmt.Sprintf("ALTER TABLE %s ADD COLUMN more%d %s", table, g.IntN(9), domain),
+		}), "ALTER DOMAIN "+domain+" "+pick(g, []string{"ADD " + check(), "ADD " + constraint + " " + check(), "ADD " + constraint + " " + check() + " NOT VALID",
+			"DROP " + constraint, "VALIDATE " + constraint, "SET DEFAULT " + value(), "DROP DEFAULT", "SET NOT NULL", "DROP NOT NULL"}))
+	}
+	return append(list, drop...)
 }
 
 // roles makes statements of a role that row policies hold for.

@@ -38,7 +38,7 @@ const (
 func (g *generator) script() []message {
 	g.scope, g.with, g.params, g.largest = nil, nil, false, largestSize
 	name := g.tables[0].name
-	switch g.IntN(60) {
+	switch g.IntN(66) {
 	case 0, 1:
 		return g.simple(g.declared(g.subject())...)
 	case 2, 3:
@@ -53,6 +53,14 @@ func (g *generator) script() []message {
 		return []message{g.copied()}
 	case 13, 14, 15, 16:
 		return append([]message{g.raw()}, g.simple(hostileSettings...)...) // which it may have reset
+	case 17, 18:
+		return g.positioned()
+	case 19:
+		return g.simple(g.domain(name)...)
+	case 20:
+		return g.simple(g.chainedViews(name)...)
+	case 21, 22:
+		return []message{{sql: g.chainedQueries(), cancel: g.chance(10)}}
 	}
 	list := []message{g.anyStatement()}
 	if g.chance(4) {
@@ -235,8 +243,7 @@ func (g *generator) written(s expr.Signature, t relation) string {
 }
 
 func (g *generator) storable(t datum.Type) bool {
-	elem, array := t.Elem()
-	return slices.Contains(g.elements, t) || array && slices.Contains(g.elements, elem)
+	return slices.ContainsFunc(g.tables[0].columns, func(c field) bool { return c.typ == t })
 }
 
 // declared has a call in a table's definition, and then writes to it.

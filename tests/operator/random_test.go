@@ -71,6 +71,11 @@ func TestRandomStatements(t *testing.T) {
 		defer file.Close()
 		r.history = file
 	}
+	conn := harness.Connect(t, cluster.Nodes[0])
+	harness.MustExec(t, conn, "CREATE EXTENSION citext")
+	for _, sql := range newGenerator(*seed, 0).begin("victim0") { // without its tables a client would be harmless, and nobody would know
+		harness.MustExec(t, conn, sql)
+	}
 	honest := startHonest(t, cluster.Nodes[0])
 	var all, attacks sync.WaitGroup
 	for i := range *hostile {
@@ -153,6 +158,9 @@ func (r *randomRun) send(ctx context.Context, number int, conn *pgconn.PgConn, m
 		fmt.Fprintf(r.history, "%d %s %s\n%s\n\n", number, took.Round(time.Millisecond), cut(fmt.Sprint(err)), &m)
 		r.mu.Unlock()
 		switch {
+		case took > hostileTimeout+hostileGrace: // also where only the end of the run has ended it
+			r.complain(context.WithoutCancel(ctx), m.String(), fmt.Errorf("took %s: %w", took, err))
+			return !conn.IsClosed()
 		case m.kind == raw && state == "08P01" && conn.IsClosed():
 			return false // as PostgreSQL ends those who send something else than COPY's data
 		case conn.IsClosed():
@@ -160,8 +168,6 @@ func (r *randomRun) send(ctx context.Context, number int, conn *pgconn.PgConn, m
 			return false
 		case err != nil && state == "" || strings.HasPrefix(state, "XX"):
 			r.complain(ctx, m.String(), err)
-		case took > hostileTimeout+hostileGrace:
-			r.complain(ctx, m.String(), fmt.Errorf("took %s: %w", took, err))
 		}
 	}
 	return true
@@ -193,8 +199,8 @@ func (r *randomRun) watch(ctx context.Context) {
 			case <-node.Exited():
 				what = "has ended"
 			default:
-				if peak := node.PeakMemory(); peak > hostilePeak() {
-					what = fmt.Sprintf("took %d MiB, and may take %d", peak>>20, hostilePeak()>>20)
+				if peak := node.PeakMemory(); peak > hostilePeak {
+					what = fmt.Sprintf("took %d MiB, and may take %d", peak>>20, hostilePeak>>20)
 				}
 			}
 			if what != "" {
@@ -208,9 +214,8 @@ func (r *randomRun) watch(ctx context.Context) {
 	}
 }
 
-// hostilePeak is what a process may take: its limit, what the garbage collector has yet to free,
-// and what partitions evaluate for writes, up to 64 MiB for each client, which is in no budget yet.
-func hostilePeak() int64 { return hostileMemory*3/2 + int64(*hostile)*64<<20 }
+// hostilePeak is what a process may take: its limit, and what the garbage collector has yet to free.
+const hostilePeak = hostileMemory * 3 / 2
 
 // compareReplicas checks that the replicas of each partition hold the same, and that none has stopped.
 func (r *randomRun) compareReplicas() {

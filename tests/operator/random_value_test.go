@@ -93,6 +93,9 @@ type field struct {
 
 func newGenerator(seed, stream uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, stream)), calls: expr.Signatures(), byResult: map[uint32][]expr.Signature{}, largest: largestSize}
+	g.calls = slices.DeleteFunc(slices.Clone(g.calls), func(s expr.Signature) bool { // a superuser ends the honest client by right
+		return s.Name == "pg_terminate_backend" || s.Name == "pg_cancel_backend"
+	})
 	for oid := range oddValues {
 		if oid != datum.Unknown.OID {
 			g.elements = append(g.elements, datum.Type{OID: oid, Mod: -1})
@@ -359,4 +362,9 @@ func (g *generator) inQuery(x string, t datum.Type, not string, depth int) strin
 }
 
 // columnFor is the name of the column of a type.
-func columnFor(t datum.Type) string { return "c" + t.Name() }
+func columnFor(t datum.Type) string {
+	if t.OID == datum.TID.OID {
+		return "ctuple" // ctid is the system's
+	}
+	return "c" + t.Name()
+}

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// write writes an INSERT, UPDATE, DELETE or MOVE that reads other tables.
+// write writes an INSERT, UPDATE, DELETE, MERGE or MOVE that reads other tables.
 func (g *generator) write() string {
 	t := g.table()
 	with := ""
@@ -26,13 +26,15 @@ func (g *generator) write() string {
 		g.with = []relation{r}
 		defer func() { g.with = nil }()
 	}
-	switch g.IntN(8) {
+	switch g.IntN(10) {
 	case 0, 1, 2:
 		return with + g.insert(t)
 	case 3, 4, 5:
 		return with + g.update(t)
 	case 6:
 		return with + g.delete(t)
+	case 7, 8:
+		return with + g.merge(t)
 	}
 	return "MOVE " + t.name + " WHERE " + g.over([]relation{{"", t.columns}}, func() string { return g.condition(1) }) + fmt.Sprintf(" TO PARTITION %d", g.IntN(5))
 }
@@ -99,6 +101,52 @@ func (g *generator) delete(t relation) string {
 	from, others := g.from(1)
 	return "DELETE FROM " + t.name + " AS target USING " + from + " WHERE " + g.joined(others, target) + " AND " +
 		g.over(append(others, target), func() string { return g.condition(1) }) + g.returning(target)
+}
+
+func (g *generator) merge(t relation) string {
+	target := relation{"target", t.columns}
+	from, source := g.source(2)
+	sql := "MERGE INTO " + t.name + " AS target USING " + from + " ON " + g.joined([]relation{source}, target)
+	for left := g.IntN(1 << g.IntN(6)); left >= 0; left-- {
+		when := func(kind string) string {
+			if left == 0 && g.chance(2) {
+				return " WHEN " + kind + " THEN "
+			}
+			return " WHEN " + kind + " AND " + g.condition(1) + " THEN "
+		}
+		if g.chance(2) {
+			sql += g.over([]relation{source, target}, func() string {
+				return when("MATCHED") + pick(g, []string{"UPDATE SET " + g.assignments(t), "DELETE", "DO NOTHING"})
+			})
+			continue
+		}
+		c := pick(g, t.columns[1:])
+		sql += g.over([]relation{source}, func() string {
+			insert := "INSERT (id, " + c.name + ") VALUES " + g.rows([]datum.Type{datum.Int4, c.typ}, 1)
+			return when("NOT MATCHED") + pick(g, []string{insert, insert, "INSERT DEFAULT VALUES", "DO NOTHING"})
+		})
+	}
+	return sql
+}
+
+// positioned makes a transaction that writes the rows which a cursor is at.
+func (g *generator) positioned() []message {
+	g.queries, g.largest = g.IntN(3), 10
+	t := g.table()
+	target, from := relation{"target", t.columns}, t.name+" AS target"
+	if g.chance(4) {
+		right, r := g.source(1)
+		from += " JOIN " + right + " ON " + g.joined([]relation{target}, r)
+	}
+	where := g.over([]relation{target}, func() string { return pick(g, []string{"", " WHERE " + g.condition(1)}) })
+	list := g.simple("BEGIN", "DECLARE c "+pick(g, []string{"", "", "SCROLL "})+"CURSOR FOR SELECT target.id FROM "+from+where+
+		pick(g, []string{"", " ORDER BY 1 DESC"})+pick(g, []string{"", " FOR UPDATE OF target"}))
+	for range 1 + g.IntN(6) {
+		set := g.over([]relation{target}, func() string { return g.assignments(t) })
+		write := pick(g, []string{"UPDATE " + t.name + " AS target SET " + set, "DELETE FROM " + t.name + " AS target"})
+		list = append(list, g.simple(pick(g, []string{"FETCH c", "FETCH c", "FETCH 0 c", "MOVE 7 c", "FETCH ABSOLUTE 2 c"}), write+" WHERE CURRENT OF c"+g.returning(target))...)
+	}
+	return append(list, g.simple(pick(g, []string{"ROLLBACK", "COMMIT"}))...)
 }
 
 func (g *generator) returning(target relation) string {
