@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,6 +115,9 @@ func (q *queue) take() []*proposal {
 			return nil
 		}
 		q.due = false
+		q.mu.Unlock()
+		runtime.Gosched() // who is ready may be about to bring a command
+		q.mu.Lock()
 		if batch := q.takeSome(); len(batch) > 0 {
 			return batch
 		}
