@@ -17,8 +17,11 @@ const Length = time.Millisecond
 // Turns are those of a process. They are made by New; nil has nobody wait.
 type Turns struct{ slots chan struct{} }
 
+// processors are those that the process has begun with. It may have more threads later.
+var processors = runtime.GOMAXPROCS(0)
+
 // New makes turns on all processors but one, and on one at least.
-func New() *Turns { return &Turns{make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))} }
+func New() *Turns { return &Turns{make(chan struct{}, max(1, processors-1))} }
 
 // Turn is the last one of a computation. The zero value is that of one that begins.
 type Turn struct{ ends time.Time }

@@ -29,14 +29,15 @@ const (
 // keep them busy. Go's scheduler has a goroutine that becomes ready wait behind each of these, for 10 ms, and a
 // statement passes several goroutines; the operating system lets a thread that has slept go first. So the runtime
 // gets more threads than there are processors. They would cost short statements a tenth of their processor time, and
-// are there only while they help. Whoever has set GOMAXPROCS stays the master.
+// are there only while they help. One more is there while the process writes to disk: the thread that syncs the log
+// keeps its place in the runtime meanwhile. Whoever has set GOMAXPROCS stays the master.
 func shareProcessors(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
 	usual := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(usual)
-	more, busy := 0, time.Time{}
+	more, busy, writing := 0, time.Time{}, time.Time{}
 	work := newWorkMeter()
 	for ctx.Err() == nil {
 		asleep := time.Now()
@@ -45,15 +46,20 @@ func shareProcessors(ctx context.Context) {
 		if work.long() {
 			busy = now
 		}
+		if work.wrote {
+			writing = now
+		}
 		switch {
 		case busy == now && now.Sub(asleep) > lookEvery+tooLate && more < mostThreads:
 			more += moreThreads
 		case more > 0 && now.Sub(busy) > calm:
 			more = 0
-		default:
-			continue
 		}
-		runtime.GOMAXPROCS(usual + more)
+		threads := usual + more
+		if now.Sub(writing) < calm {
+			threads = max(threads, usual+1)
+		}
+		runtime.GOMAXPROCS(threads) // it stops nobody where nothing changes
 	}
 }
 
@@ -62,6 +68,9 @@ type workMeter struct {
 	waits []metrics.Sample // how long goroutines that were ready have waited: one in eight is counted
 	begun uint64
 	spent time.Duration
+
+	blocks int64 // written so far
+	wrote  bool  // between the last two calls of long
 }
 
 func newWorkMeter() *workMeter {
@@ -85,5 +94,6 @@ func (m *workMeter) long() bool {
 	spent := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	work, runs := spent-m.spent, begun-m.begun
 	m.spent, m.begun = spent, begun
+	m.wrote, m.blocks = int64(usage.Oublock) != m.blocks, int64(usage.Oublock)
 	return work >= leastWork && work > time.Duration(runs)*longRun
 }

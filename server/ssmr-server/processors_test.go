@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -26,7 +28,7 @@ func TestProcessorsAreShared(t *testing.T) {
 		})
 	}
 	await := func(more bool) {
-		for deadline := time.Now().Add(time.Minute); (runtime.GOMAXPROCS(0) > usual) != more; time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); (runtime.GOMAXPROCS(0) > usual+1) != more; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Errorf("%d threads, and %d as a rule, where more should be %v", runtime.GOMAXPROCS(0), usual, more)
 				return
@@ -37,4 +39,36 @@ func TestProcessorsAreShared(t *testing.T) {
 	over.Store(true)
 	computing.Wait()
 	await(false)
+}
+
+// TestThreadForTheDisk: there is one more while the process writes, and none afterwards.
+func TestThreadForTheDisk(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "")
+	file := filepath.Join(t.TempDir(), "log")
+	write := func() {
+		_ = os.Remove(file)
+		if err := os.WriteFile(file, make([]byte, 8<<10), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	work := newWorkMeter()
+	write()
+	if work.long(); !work.wrote {
+		t.Skip("the temporary folder is not on a disk")
+	}
+	usual := runtime.GOMAXPROCS(0)
+	ctx, stop := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop()
+	all.Go(func() { shareProcessors(ctx) })
+	await := func(threads int, meanwhile func()) {
+		for deadline := time.Now().Add(time.Minute); runtime.GOMAXPROCS(0) != threads; time.Sleep(time.Millisecond) {
+			if meanwhile(); time.Now().After(deadline) {
+				t.Fatalf("%d threads, want %d", runtime.GOMAXPROCS(0), threads)
+			}
+		}
+	}
+	await(usual+1, write)
+	await(usual, func() {})
 }
