@@ -2,6 +2,7 @@ package execute_test
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -109,5 +110,37 @@ func TestLoadFollowsLocations(t *testing.T) {
 	}
 	if got := f.run("SELECT count(*) FROM d WHERE id IN (1, 2500, 5000)"); got[0] != "3" || store.Used() != 0 {
 		t.Errorf("%s rows, %d bytes are left on disk", got, store.Used())
+	}
+}
+
+// TestSmallInsertsBehindALoad: they do not each take the buffers of a load.
+func TestSmallInsertsBehindALoad(t *testing.T) {
+	f := newFixture(t, func(c *execute.Config, _ *execute.Dependencies) { c.TransactionBytes = 8 << 20 })
+	store, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.s.Disk = store.Account()
+	f.run("CREATE TABLE wide (id int PRIMARY KEY, body text)")
+	tx := f.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	for n := range 500 {
+		sql := fmt.Sprintf("INSERT INTO wide SELECT -g, '' FROM generate_series(%d, %[1]d) g", n)
+		if n == 0 {
+			sql = "INSERT INTO wide SELECT g, repeat('x', 10000) FROM generate_series(1, 250) g"
+		}
+		e, err := f.startIn(t.Context(), sql, tx)
+		if err != nil {
+			t.Fatalf("statement %d: %v", n, err)
+		}
+		if e.Close(); n == 0 && store.Used() == 0 {
+			t.Fatal("the first one is no load")
+		}
+	}
+	if err := tx.Commit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.run("SELECT count(*) FROM wide"); got[0] != "749" {
+		t.Errorf("%s rows", got)
 	}
 }

@@ -50,9 +50,9 @@ func (in *insertion) mayLoad(c *constraints) {
 	}
 }
 
-// used reports whether the rows are to be a load: they are many, or the transaction has a load of the table already.
+// used reports whether the rows are to be a load: they are many, or the transaction has loads of the table that are to stay on disk.
 func (l *loading) used() bool {
-	return l != nil && (l.loads != nil || l.in.e.tx.loaded(l.in.n.Table.ID))
+	return l != nil && (l.loads != nil || l.in.e.tx.staysLoaded(l.in.n.Table))
 }
 
 // made takes the memory of the row that was made last, or makes room.

@@ -114,6 +114,33 @@ func (t *Transaction) loaded(table object.TableID) bool {
 	return t != nil && slices.ContainsFunc(t.loads.list, func(one *load) bool { return one.of.ID == table })
 }
 
+// manyLoads of a table are read back, if they fit, where a statement has a few rows more: each load has buffers of its own.
+const manyLoads = 16
+
+// staysLoaded reports whether a few new rows of a table are better one more load. t may be nil.
+func (t *Transaction) staysLoaded(table *catalog.Table) bool {
+	if !t.loaded(table.ID) {
+		return false
+	}
+	count, bytes := t.loads.sizeOf(table)
+	return count < manyLoads || t.bytes()+bytes > t.print.Max()/2
+}
+
+// belongsTo reports whether the load is of a table, or of one of its indexes.
+func (l *load) belongsTo(table *catalog.Table) bool {
+	return l.table == table.ID || l.of.ID == table.ID
+}
+
+// sizeOf counts the loads that belong to a table, and the memory that they take when they are read back.
+func (l *loads) sizeOf(table *catalog.Table) (count int, bytes int64) {
+	for _, one := range l.list {
+		if one.belongsTo(table) {
+			count, bytes = count+1, bytes+one.rows.Size()+one.rows.Count()*footprint.CreatedBytes
+		}
+	}
+	return count, bytes
+}
+
 // wrote reports whether objects of a table may have been written.
 func (t *Transaction) wrote(table *catalog.Table) bool {
 	return t.print.Wrote(table.ID) || t.loaded(table.ID)
@@ -124,14 +151,9 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 	if t == nil || t.loads.none() {
 		return nil
 	}
-	wanted := func(one *load) bool { return one.table == table.ID || one.of.ID == table.ID }
-	bytes := t.bytes()
-	for _, one := range t.loads.list {
-		if wanted(one) {
-			bytes += one.rows.Size() + one.rows.Count()*footprint.CreatedBytes
-		}
-	}
-	if !slices.ContainsFunc(t.loads.list, wanted) {
+	wanted := func(one *load) bool { return one.belongsTo(table) }
+	count, bytes := t.loads.sizeOf(table)
+	if bytes += t.bytes(); count == 0 {
 		return nil
 	}
 	why := "The rows that were loaded into table \"" + table.Name + "\" have to be in memory when the transaction uses it again: commit before."
