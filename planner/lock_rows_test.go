@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -272,4 +273,55 @@ func TestWorkersTakeEachJobOnce(t *testing.T) {
 			j.Errorf("%d jobs were taken: %v", count, taken)
 		}
 	})
+}
+
+// TestRowsAreLockedInOrder: who waits for a row holds those before it and none behind, so sessions that agree on an order never deadlock.
+func TestRowsAreLockedInOrder(t *testing.T) {
+	const joined = "SELECT FROM job j JOIN queue q ON q.id = j.queue ORDER BY "
+	withJobs(t, func(j *jobs) {
+		for _, c := range []struct{ statement, locked, behind string }{
+			{"SELECT FROM job ORDER BY id FOR UPDATE", "<1><2><3>", "4, 5, 6"},
+			{"SELECT FROM job ORDER BY id DESC FOR UPDATE", "<3><4><5><6>", "1, 2"},
+			{"SELECT FROM job WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE", "<1><2><3>", "4, 5"},
+			{"SELECT FROM job ORDER BY -id LIMIT 5 FOR UPDATE", "<3><4><5><6>", "1, 2"},
+			{joined + "j.id FOR UPDATE OF j", "<1><2><3>", "4, 5, 6"},
+			{joined + "q.id, j.id FOR UPDATE OF j", "<1><2><3><4><6>", "5"},
+		} {
+			first, second := j.started(), j.started()
+			first.do(j, "SELECT FROM job WHERE id = 3 FOR UPDATE")
+			var waiting sync.WaitGroup
+			waiting.Go(func() { second.do(j, c.statement+"; ROLLBACK") })
+			got := ""
+			for deadline := time.Now().Add(10 * time.Second); got != c.locked && time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+				got = j.locked("job")
+			}
+			if got == c.locked {
+				first.do(j, "SELECT FROM job WHERE id IN ("+c.behind+") FOR UPDATE")
+			} else {
+				j.Errorf("%s waits while %q are locked, want %q", c.statement, got, c.locked)
+			}
+			first.do(j, "ROLLBACK")
+			waiting.Wait()
+		}
+	})
+}
+
+// TestMergeIsExecutedAgain: the locks that MERGE takes by itself do not keep its transaction from being executed again after a conflict.
+func TestMergeIsExecutedAgain(t *testing.T) {
+	for before, met := int64(1), true; met; before++ {
+		j := newJobs(t, "SERIALIZABLE")
+		x, other := j.started(), j.connect()
+		other.do(j, "SET lock_timeout = '1ms'")
+		var steps atomic.Int64
+		j.world.SetHook(func(string, object.PartitionID) error {
+			if steps.Add(1) == before {
+				_ = other.query(context.Background(), "UPDATE job SET n = n + 10 WHERE id = 1") // unless it is locked by now
+			}
+			return nil
+		})
+		x.do(j, "MERGE INTO job USING queue q ON q.id = job.id WHEN MATCHED THEN UPDATE SET n = n + 1 WHEN NOT MATCHED THEN INSERT VALUES (q.id, 0, 0)")
+		j.world.SetHook(nil)
+		met = steps.Load() >= before
+		j.want(x, "COMMIT; SELECT '<' || n % 10 || '>' FROM job WHERE id <= 1 ORDER BY id", "<0><1>")
+	}
 }

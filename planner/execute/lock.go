@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // maxLocks bounds the objects that a transaction locks. What it writes beyond that is only
@@ -144,6 +145,11 @@ func (t *Transaction) LocksLost() error {
 	return t.fail(errLocksLost())
 }
 
+// relyOn notes that rows are locked so. What is locked only to be written COMMIT checks, unless the transaction reads what is committed.
+func (t *Transaction) relyOn(lock *plan.Lock) {
+	t.locks.relies = t.locks.relies || !lock.Implied || t.opts.ReadCommitted
+}
+
 // ReliesOnLocks reports whether the client has asked for locks (FOR UPDATE). They may guard
 // something beside the database: it has to hear where they are lost, if only for a moment.
 func (t *Transaction) ReliesOnLocks() bool { return t.locks.relies }
@@ -240,6 +246,40 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 		return nil, answer.Err
 	}
 	return answer, nil
+}
+
+// lockInOrder is lockIDs that waits as if it locked one object after another: it holds none of the later ones meanwhile. That is how
+// applications avoid deadlocks. What is free is locked many at a time.
+func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, mode command.RowLock) error {
+	const afterWaiting = 64 // are tried next, so that not all are given up again and again
+	for most := len(ids); len(ids) > 0; {
+		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
+		skipped, err := t.lockIDs(ctx, f, table, tried, mode, command.LockSkips)
+		if err != nil {
+			return err
+		}
+		if len(skipped) == 0 {
+			ids, most = ids[len(tried):], 2*most
+			continue
+		}
+		others := idSet(skipped)
+		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
+		before := idSet(tried[:first])
+		t.unlockBut(since, func(id object.ID) bool { return before[id] })
+		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], mode, command.LockWaits); err != nil {
+			return err
+		}
+		ids, most = ids[first+1:], afterWaiting
+	}
+	return nil
+}
+
+func idSet(ids []object.ID) map[object.ID]bool {
+	set := make(map[object.ID]bool, len(ids))
+	for _, id := range ids {
+		set[id] = true
+	}
+	return set
 }
 
 // lockIDs locks objects where they live, as far as the node knows.

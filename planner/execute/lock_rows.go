@@ -186,8 +186,8 @@ func (r *rowLocker) take(ctx context.Context) error {
 		if len(r.batch) == 0 || lock == nil && tx.opts.ReadCommitted {
 			break
 		}
-		if lock != nil && (!lock.Implied || tx.opts.ReadCommitted) { // else COMMIT checks what is written
-			tx.locks.relies = true
+		if lock != nil {
+			tx.relyOn(lock)
 		}
 		if err := r.takeOf(ctx, i); err != nil {
 			return err
@@ -213,14 +213,16 @@ func (r *rowLocker) take(ctx context.Context) error {
 func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 	e, t, rows := r.e, &r.plan.Tables[table], r.batch
 	s := t.Scan
-	ids := make([]object.ID, len(rows))
+	var ids []object.ID
+	seen := make(map[object.ID]bool, len(rows))
 	for i := range rows {
-		ids[i] = rows[i].ids[table]
+		if id := rows[i].ids[table]; !seen[id] {
+			ids, seen[id] = append(ids, id), true
+		}
 	}
-	slices.Sort(ids)
 	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, Program: s.Program.Encoded, Context: e.context(&s.Program),
 		Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes}
-	found, err := e.readLocked(ctx, e.tx, s, slices.Compact(ids), read, s.Columns, 0)
+	found, err := e.readLocked(ctx, e.tx, s, ids, read, s.Columns, 0)
 	if err != nil {
 		return err
 	}

@@ -126,10 +126,7 @@ func (r *lockingRows) giveBack(since int) {
 	if r.e.tx == nil || slices.Equal(r.tx.locks.order[since:], r.ids) {
 		return
 	}
-	returned := make(map[object.ID]bool, len(r.ids))
-	for _, id := range r.ids {
-		returned[id] = true
-	}
+	returned := idSet(r.ids)
 	r.tx.unlockBut(since, func(id object.ID) bool { return returned[id] })
 }
 
@@ -152,7 +149,7 @@ func (r *lockingRows) fill(ctx context.Context) (err error) {
 	if r.tx.opts.ReadOnly && !r.tx.Catalog().Temporary(r.s.Table) {
 		return errReadOnly("SELECT FOR UPDATE")
 	}
-	r.tx.locks.relies = true
+	r.tx.relyOn(r.s.Lock)
 	switch {
 	case r.objects.Spans != nil && r.e.tx != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
 		return r.confirm(ctx)
@@ -224,7 +221,7 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	return nil
 }
 
-// readLocked locks objects as a scan says, and returns the rows of those that it gets, as they are under the lock. These have
+// readLocked locks objects as a scan says, in their order, and returns the rows of those that it gets, as they are under the lock. These have
 // width columns, and the primary key from the column key on.
 func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	lock := s.Lock
@@ -233,12 +230,13 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		if err != nil {
 			return nil, err
 		}
-		others := make(map[object.ID]bool, len(skipped))
-		for _, id := range skipped {
-			others[id] = true
-		}
+		others := idSet(skipped)
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
+	} else if len(ids) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
+		if err := tx.lockInOrder(ctx, e.facts, s.Table, ids, lock.Mode); err != nil {
+			return nil, err
+		}
 	}
 	if len(ids) == 0 {
 		return nil, nil
@@ -414,7 +412,12 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 		if err != nil || missing == nil {
 			return err
 		}
-		if _, err := r.tx.lockIDs(ctx, r.e.facts, r.s.Table, missing, r.s.Lock.Mode, r.s.Lock.Wait); err != nil {
+		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
+			err = r.tx.lockInOrder(ctx, r.e.facts, r.s.Table, missing, lock.Mode)
+		} else {
+			_, err = r.tx.lockIDs(ctx, r.e.facts, r.s.Table, missing, lock.Mode, lock.Wait)
+		}
+		if err != nil {
 			return lockError(r.s, err)
 		}
 		wait.wanted = round > 3
