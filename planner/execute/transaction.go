@@ -255,9 +255,9 @@ func (t *Transaction) fail(err error) error {
 }
 
 // conflict fails the transaction for something that has changed. Under READ COMMITTED that is
-// only what it writes, and has locked.
+// only what it writes, and has locked, or a key of a load, which is not locked before COMMIT.
 func (t *Transaction) conflict(c *command.Conflict) error {
-	if t.opts.ReadCommitted {
+	if t.opts.ReadCommitted && !t.loaded(c.Table) {
 		return t.LocksLost()
 	}
 	table := t.print.Table(c.Table)
