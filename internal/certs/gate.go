@@ -15,8 +15,11 @@ type Gate struct{ slots chan struct{} }
 // quarter of that on a processor.
 const handshakeEvery = 2 * time.Millisecond
 
+// processors are those that the process has begun with. It may have more threads later.
+var processors = runtime.GOMAXPROCS(0)
+
 // NewGate makes a gate with a slot for each processor.
-func NewGate() *Gate { return &Gate{make(chan struct{}, runtime.GOMAXPROCS(0))} }
+func NewGate() *Gate { return &Gate{make(chan struct{}, processors)} }
 
 // Guard has the called side of a new connection wait for its turn before it computes anything. The
 // end of ctx ends the handshake.

@@ -35,8 +35,8 @@ func shareProcessors(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
-	usual := runtime.GOMAXPROCS(0)
-	defer runtime.GOMAXPROCS(usual)
+	var threads addedThreads
+	defer threads.set(0)
 	more, busy, writing := 0, time.Time{}, time.Time{}
 	work := newWorkMeter()
 	for ctx.Err() == nil {
@@ -55,12 +55,26 @@ func shareProcessors(ctx context.Context) {
 		case more > 0 && now.Sub(busy) > calm:
 			more = 0
 		}
-		threads := usual + more
 		if now.Sub(writing) < calm {
-			threads = max(threads, usual+1)
+			threads.set(max(more, 1))
+		} else {
+			threads.set(more)
 		}
-		runtime.GOMAXPROCS(threads) // it stops nobody where nothing changes
 	}
+}
+
+// addedThreads are those beyond what the runtime takes by itself. Without any it follows a container's changed limit again.
+type addedThreads int
+
+func (a *addedThreads) set(n int) {
+	switch {
+	case n == int(*a):
+	case n == 0:
+		runtime.SetDefaultGOMAXPROCS()
+	default:
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - int(*a) + n)
+	}
+	*a = addedThreads(n)
 }
 
 // workMeter measures how long goroutines compute at a time.
