@@ -32,10 +32,13 @@ test:
 race:
 	$(GO) test -race -short -skip '^(TestEveryFunctionKeepsItsBounds|TestImmutableFunctionsHeedNoSettings|TestFunctionsNeverPanic)$$' ./internal/... ./pgwire/... ./planner/... ./oracle/... ./partitions/... ./plugins/... ./server/...
 
-# Whole clusters as child processes, under load, with failures: what only the tag brings, as
-# the rest of these packages is tested already.
+# Whole clusters as child processes, under load, with failures; two folders of tests/ at a time.
 cluster:
-	$(GO) test -count=1 -timeout 15m -tags cluster ./tests/cluster ./tests/fault ./tests/large ./tests/operator ./tests/policies ./tests/tour
+	@$(MAKE) --no-print-directory -k -j2 $(addprefix cluster-,fault cluster operator tour policies large)
+
+# What only the tag brings, as the rest of the folder is tested already.
+cluster-%:
+	$(GO) test -count=1 -timeout 15m -tags cluster -skip "^($$($(GO) test -list . ./tests/$* | grep ^Test | paste -sd'|' -))$$" ./tests/$*
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).

@@ -24,7 +24,7 @@ import (
 )
 
 var (
-	duration = flag.Duration("duration", 0, "how long hostile clients send random statements; 0: until each has sent some hundred scripts. From 10m on, the latency of others is judged, too")
+	duration = flag.Duration("duration", 0, "how long hostile clients send random statements; 0: until each has sent a number of scripts that takes some two minutes. From 10m on, the latency of others is judged, too")
 	seed     = flag.Uint64("seed", 1, "seed of the random statements; 0 draws one")
 	nodes    = flag.Int("nodes", 1, "nodes of the cluster that random statements and floods are sent to")
 	hostile  = flag.Int("hostile", 4, "clients that send random statements")
@@ -41,8 +41,8 @@ const (
 	honestLatency = 100 * time.Millisecond
 	// suiteScripts is how many scripts each client sends where no duration is given: what runs in the
 	// test suite is what was tried, however fast the machine is. suiteDuration is long after that.
-	suiteScripts  = 250
-	suiteDuration = 3 * time.Minute
+	suiteScripts  = 1400
+	suiteDuration = 4 * time.Minute
 	// cancelAfter is when a client cancels what it has sent, if it does.
 	cancelAfter = 20 * time.Millisecond
 )
