@@ -296,17 +296,10 @@ func (c *Cache) askAssign(ctx context.Context, items []catalog.Assignment) ([]as
 // may be on their way still.
 func (c *Cache) Learn(redirects []command.Redirect) {
 	c.redirects.Add(int64(len(redirects)))
-	snap := c.Catalog()
 	for _, r := range redirects {
-		if r.Location.Version == 0 {
-			continue
+		if r.Location.Version != 0 {
+			c.locations.learn(c.directoryID(r.ID), r.Location, true, anySource)
 		}
-		if t := snap.Tables[r.ID.Table()]; t != nil && t.Grouped() && !t.Placement.Static {
-			// Others of its group may still be where they were: the oracle says where the next one is looked for.
-			c.locations.forget(t.DirectoryID(r.ID), r.Location.Version-1)
-			continue
-		}
-		c.locations.learn(c.directoryID(r.ID), r.Location, true, anySource)
 	}
 }
 

@@ -208,7 +208,7 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 	return results, err
 }
 
-// cancelMoves has groups go back whose move nobody waits for any more. Where the oracle cannot be told, they arrive.
+// cancelMoves has groups stay whose move nobody waits for any more. Where the oracle cannot be told, they arrive.
 func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	snap := c.Catalog()
 	groups := slices.DeleteFunc(slices.Clone(request.IDs), func(id object.ID) bool { return snap.Groups[id.Table()] == nil })

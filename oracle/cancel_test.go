@@ -27,9 +27,9 @@ func (w *world) groups(n int) (ids []object.ID) {
 	return ids
 }
 
-// TestCancelledGroupsGoBack holds that a group which has left in part goes back, and others of its request do not; that the
-// directory has it where it was all the while; and that restarts change nothing of it.
-func TestCancelledGroupsGoBack(t *testing.T) {
+// TestCancelledGroupsStay holds that a group which is being copied stays, and others of its request do not; that copies are discarded,
+// also those that are left behind, and that until then a group moves no further; and that restarts change nothing of it.
+func TestCancelledGroupsStay(t *testing.T) {
 	w := newWorld(t)
 	ids := w.groups(3)
 	begun := w.whole(2, 0, ids...)
@@ -38,11 +38,13 @@ func TestCancelledGroupsGoBack(t *testing.T) {
 		joined: map[object.LocationVersion][]int{begun[0].move: {0, 1, 2}}}
 	under := func(want ...string) (moves []object.LocationVersion) {
 		t.Helper()
-		if got := w.begun(); !slices.Equal(got, want) {
-			t.Fatalf("under way: %v, not %v", got, want)
+		w.group.restart()
+		got := w.begun()
+		for i, b := range w.group.machine.work().batches {
+			moves, got[i] = append(moves, b.move), got[i]+[]string{"", " discard", " copy"}[b.step]
 		}
-		for _, b := range w.group.machine.work().batches {
-			moves = append(moves, b.move)
+		if !slices.Equal(got, want) {
+			t.Fatalf("under way: %v, not %v", got, want)
 		}
 		return moves
 	}
@@ -52,50 +54,51 @@ func TestCancelledGroupsGoBack(t *testing.T) {
 		t.Fatalf("%+v", a)
 	}
 	under("1>2:3")
-	w.group.restart()
-	w.group.apply(&finish{move: begun[0].move, fates: []fate{follows, follows, follows}})
-	moves := under("2>1:2", "1>2:1")
-	if a := w.whole(2, 0, ids[0]); a[0].result != catalog.MoveCancelled {
-		t.Errorf("who waits for the move is told %+v", a)
+	w.group.apply(&finish{move: begun[0].move, fates: []fate{copying, follows, copying}})
+	w.group.machine.collect(waits)
+	moves := under("2>1:2 discard", "1>2:1 copy")
+	if a := w.whole(1, 0, ids[0]); a[0].result != catalog.AlreadyThere {
+		t.Errorf("who wants it where it was is told %+v", a)
 	}
-	w.group.apply(&cancelMoves{to: 1, ids: ids}) // it does not turn twice
-	w.group.apply(&finish{move: moves[0], fates: []fate{gone, follows}})
-	moves = under("1>2:1", "2>1:1")
-	for _, move := range moves {
-		w.group.apply(&finish{move: move, fates: []fate{gone}})
+	if a := w.whole(2, 0, ids[0]); !a[0].busy {
+		t.Errorf("who wants it where its copy is discarded is told %+v", a)
 	}
+	w.group.apply(&cancelMoves{to: 1, ids: ids}) // there is nothing to cancel
+	w.group.apply(discarded(moves[0], 2))
+	w.group.apply(&finish{move: moves[1], fates: []fate{follows}})
+	w.group.machine.collect(waits)
+	last := under("1>2:1")[0]
+	w.group.apply(&cancelMoves{to: 2, ids: ids}) // too late
+	w.group.apply(&finish{move: last, fates: []fate{switched}})
+	w.group.machine.collect(waits)
+	if want := []catalog.MoveResult{catalog.MoveCancelled, catalog.MoveCancelled, catalog.Moved}; !slices.Equal(waits.results, want) {
+		t.Errorf("who has waited hears %v", waits.results)
+	}
+	if a := w.whole(1, 0, ids[2]); !a[0].busy {
+		t.Errorf("who wants it back where its rows are discarded is told %+v", a)
+	}
+	w.group.apply(discarded(under("1>2:1 discard")[0], 1))
 	under()
 	at, err := w.group.machine.Locate(ids)
-	if err != nil || at[0].Partition != 1 || at[1] != (object.Location{Partition: 1, Version: moves[1]}) || at[2].Partition != 2 {
+	if err != nil || at[0].Partition != 1 || at[1].Partition != 1 || at[2] != (object.Location{Partition: 2, Version: last}) {
 		t.Errorf("they are at %v, %v", at, err)
 	}
 	if places, err := w.group.machine.history(ids[1]); err != nil || len(places) != 1 {
 		t.Errorf("the directory has heard of %v, %v", places, err)
 	}
-	w.group.machine.collect(waits)
-	if want := []catalog.MoveResult{catalog.MoveCancelled, catalog.MoveCancelled, catalog.Moved}; !slices.Equal(waits.results, want) {
-		t.Errorf("who has waited hears %v", waits.results)
-	}
-	again := w.whole(3, 0, ids[0])
-	w.group.apply(&cancelMoves{to: 3, ids: ids})
-	w.group.apply(&finish{move: again[0].move, fates: []fate{follows}})
-	w.group.restart()
-	under("3>1:1")
-	if a := w.whole(3, 0, ids[0]); a[0].result != catalog.MoveCancelled {
-		t.Errorf("after a restart, who waits for the move is told %+v", a)
-	}
 }
 
-// TestStepsAreOneMove holds that a large group which leaves in many steps is remembered as one move: others
+// TestStepsAreOneMove holds that a large group which is copied in many steps is remembered as one move: others
 // would be forgotten for it.
 func TestStepsAreOneMove(t *testing.T) {
 	w := newWorld(t)
 	move := w.whole(2, 0, w.groups(1)...)[0].move
 	for range 5 {
-		w.group.apply(&finish{move: move, fates: []fate{follows}})
+		w.group.apply(&finish{move: move, fates: []fate{copying}})
 		move = w.group.machine.work().batches[0].move
 	}
-	w.group.apply(&finish{move: move, fates: []fate{gone}})
+	w.group.apply(&finish{move: move, fates: []fate{switched}})
+	w.group.apply(discarded(w.group.machine.work().batches[0].move, 1))
 	if moves := w.group.machine.moves(); len(moves) != 1 || moves[0].Moved != 1 || moves[0].State != catalog.MoveDone {
 		t.Errorf("the moves are %+v", moves)
 	}

@@ -27,7 +27,7 @@ func sampleCommands() []logCommand {
 		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: -5},
 		&beginMoves{to: 2, ids: []object.ID{"a", "b"}, at: -5, whole: true, each: 77},
 		&beginReleases{ids: []object.ID{"a"}},
-		&finish{move: 300, fates: []fate{gone, stays, deferred, follows}, reason: "some", at: 1 << 50},
+		&finish{move: 300, fates: []fate{gone, stays, deferred, follows, copying, switched}, reason: "some", at: 1 << 50},
 		&settled{moves: []object.LocationVersion{1, 2}},
 		&allocate{sequence: 16384, state: 16385, count: 32},
 		&createTable{Request: RequestID{1}, Spec: spec},
@@ -95,7 +95,7 @@ func FuzzDecodeMessages(f *testing.F) {
 	f.Add(somePage(newRand(2)).append(nil))
 	f.Add(appendPast(nil, []catalog.Placed{somePlaced(), {To: 3}}))
 	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, pin: catalog.Pin, origin: someone("x"), reasons: []string{"y"}}).append(nil))
-	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, returns: true}).append(nil))
+	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}, step: copyStep}).append(nil))
 	f.Add(appendUpdates(nil, []Update{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, Kept: true}}))
 	f.Add(appendUpdates(nil, []Update{{ID: "a", Location: object.Location{Partition: 1, Version: 2}, Gone: true}}))
 	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}}).append(nil))

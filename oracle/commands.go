@@ -143,11 +143,13 @@ type finish struct {
 type fate byte
 
 const (
-	stays    fate = iota // it was not there to be moved, or is there and cannot be released
-	gone                 // it has left its source
-	deferred             // there was no room for it: who wants it moved asks again
-	follows              // there was no room for it: the entry that says so begins another batch
-	goesBack             // it follows in the batch that goes back; in memory only
+	stays     fate = iota // it was not there to be moved, or is there and cannot be released
+	gone                  // it has left its source
+	deferred              // there was no room for it: who wants it moved asks again
+	follows               // there was no room for it: the entry that says so begins another batch
+	copying               // as follows; it is being copied, and the next batch only copies
+	switched              // it has left its source, which has a copy to discard
+	cancelled             // it stays, and copies are discarded; in memory only
 )
 
 // settled forgets moves whose source has been told that they are finished.

@@ -56,9 +56,12 @@
 // one before. Ids without an object are told as NotFound and keep nobody from moving.
 // Requests of several calls are several.
 //
-// Who does not wait any more for the move of a group (Cache.Move, but for policies) has it cancelled. Where a part of the group is
-// left when the step ends that is under way, the next batch goes back, until the group is where it was. So does the next one if the group is to
-// be moved there, where it comes from. Others who wait for the move are told MoveCancelled.
+// A group that is too large for one step is copied by batch after batch, and lives at its source until one switches. Then its move has
+// ended; a last batch has the source discard the rows, and until then the group moves no further.
+//
+// Who does not wait any more for the move of a group (Cache.Move, but for policies) has it cancelled. Where the group is at its source
+// when the step ends that is under way, it stays, and the copy is discarded. So it is if the group is to be moved there, where it comes
+// from. Others who wait for the move are told MoveCancelled.
 //
 // A source is told that a batch has arrived beside the entry that finishes it, because
 // statements over key ranges wait for that; so that they find a moment without

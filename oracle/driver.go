@@ -141,9 +141,12 @@ func (d *driver) start(kind byte, name string, limit int, task func()) {
 func (d *driver) startTasks() {
 	w := d.machine.work()
 	for _, b := range w.batches {
-		if b.release {
+		switch {
+		case b.release:
 			d.start('r', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.release(b) })
-		} else {
+		case b.step == discardStep:
+			d.start('d', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.discard(b) })
+		default:
 			d.start('m', fmt.Sprintf("m%d", b.move), d.cfg.ParallelMoves, func() { d.move(b) })
 		}
 	}

@@ -24,10 +24,13 @@ func (d *driver) move(b batch) {
 		d.finish(name, &b, departed, missing(departed))
 		return
 	}
-	if !d.gate.enter(d.ctx) {
-		return
+	leave := func() {} // nothing is on its way where it is only copied
+	if b.step != copyStep {
+		if !d.gate.enter(d.ctx) {
+			return
+		}
+		leave = sync.OnceFunc(d.gate.leave)
 	}
-	leave := sync.OnceFunc(d.gate.leave)
 	defer leave()
 	began = time.Now()
 	var departed *command.Departed
@@ -43,30 +46,70 @@ func (d *driver) move(b batch) {
 	}
 	step := time.Since(began)
 	var told sync.WaitGroup
-	told.Go(func() {
-		d.arrived(b.from, b.move)
-		leave()
-	})
+	if b.step != copyStep {
+		told.Go(func() {
+			d.arrived(b.from, b.move)
+			leave()
+		})
+	}
 	d.restAfter(departed, step)
 	d.finish(name, &b, departed, reason)
 	told.Wait()
 }
 
-// restAfter makes a pause after a step of a large group.
+// restAfter makes a pause after a step that has copied. None follows where the next one may switch.
 func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
-	if !slices.ContainsFunc(departed.Objects, func(o command.Departure) bool { return o.Partly }) {
-		return
+	for i := range departed.Objects {
+		switch state := departed.Objects[i].Copy; state {
+		case command.Copying, command.CatchingUp:
+			d.rest(step, state == command.CatchingUp)
+		case command.Switched:
+			d.pace.switched()
+		}
 	}
+}
+
+func (d *driver) rest(step time.Duration, catchingUp bool) {
 	select {
-	case <-time.After(d.pace.took(step, time.Now())):
+	case <-time.After(d.pace.took(step, catchingUp, time.Now())):
 	case <-d.ctx.Done():
 	}
+}
+
+// discard ends the copies of groups: first where they live, so that nothing is noted any more.
+func (d *driver) discard(b batch) {
+	d.setActive(b.move, true)
+	defer d.setActive(b.move, false)
+	name, live := fmt.Sprintf("move %d, end of copies", b.move), d.liveBatch(b.move)
+	for _, p := range []object.PartitionID{b.to, b.from} {
+		for more := true; more; {
+			began := time.Now()
+			if !d.retry(name, live, func() error {
+				outcome, err := d.execute(p, b.table, &command.Discard{Move: b.move, Groups: b.ids})
+				result, _ := outcome.(*command.Result)
+				more = result != nil && len(result.Rest) > 0
+				return err
+			}) {
+				return
+			}
+			if more {
+				d.rest(time.Since(began), false)
+			}
+		}
+	}
+	d.retry(name, live, func() error {
+		_, err := d.propose(d.ctx, discarded(b.move, len(b.ids)))
+		return err
+	})
+}
+
+func discarded(move object.LocationVersion, groups int) *finish {
+	return &finish{move: move, fates: slices.Repeat([]fate{gone}, groups)}
 }
 
 // transfer moves groups in one step, if source and destination can do that; see Partitions.Transfer.
 func (d *driver) transfer(b *batch) *command.Departed {
 	depart := d.departure(b)
-	depart.Rows = max(leastAtOnce, depart.Rows)
 	if len(depart.Spans) == 0 || d.machine.table(b.table) == nil || !d.liveBatch(b.move)() {
 		return nil
 	}
@@ -83,7 +126,7 @@ func (d *driver) transfer(b *batch) *command.Departed {
 func (d *driver) departure(b *batch) *command.Depart {
 	depart := &command.Depart{Move: b.move, To: b.to, Objects: b.ids, Spans: d.machine.groupSpans(b)}
 	if len(depart.Spans) > 0 && b.to != 0 {
-		depart.Rows = d.pace.next()
+		depart.Rows, depart.CopyOnly = stepRows, b.step == copyStep
 	}
 	return depart
 }
@@ -129,7 +172,7 @@ func (d *driver) depart(b *batch) (departed *command.Departed, reason string, er
 
 // missing says what is to be told of objects that have not departed.
 func missing(departed *command.Departed) string {
-	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool { return !o.Gone && !o.Deferred && !o.Partly }) {
+	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool { return !o.Gone && !o.Deferred && o.Copy == command.NotCopied }) {
 		return "some objects were not there to be moved"
 	}
 	return ""
@@ -137,26 +180,18 @@ func missing(departed *command.Departed) string {
 
 // arrive puts what has departed into its destination.
 func (d *driver) arrive(b *batch, departed *command.Departed) error {
-	arrive := &command.Arrive{Move: b.move}
-	var rows [][]byte
-	for i := range departed.Objects {
-		switch o := &departed.Objects[i]; {
-		case o.Gone:
-			arrive.Objects = append(arrive.Objects, command.Arrival{ID: b.ids[i], Row: o.Row, Revision: o.Revision})
-			rows = append(rows, o.Row)
-		case o.Partly:
-			arrive.Objects = append(arrive.Objects, command.Arrival{ID: b.ids[i], Row: o.Row})
-		}
-	}
-	if len(arrive.Objects) == 0 || d.machine.table(b.table) == nil {
+	arrive := d.departure(b).Arrival(departed)
+	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.Arrival) bool { return d.machine.table(a.ID.Table()) == nil })
+	if len(arrive.Objects) == 0 {
 		return nil
 	}
-	d.sizes.observe(b.table, rows)
-	for _, a := range departed.Members {
-		if d.machine.table(a.ID.Table()) != nil {
-			arrive.Objects = append(arrive.Objects, a)
+	var rows [][]byte
+	for i := range departed.Objects {
+		if o := &departed.Objects[i]; o.Gone {
+			rows = append(rows, o.Row)
 		}
 	}
+	d.sizes.observe(b.table, rows)
 	_, err := d.execute(b.to, b.table, arrive)
 	return err
 }
@@ -174,9 +209,13 @@ func newFinish(move object.LocationVersion, departed *command.Departed, reason s
 	c := &finish{move: move, fates: make([]fate, len(departed.Objects)), reason: reason, at: at}
 	for i := range departed.Objects {
 		switch o := &departed.Objects[i]; {
+		case o.Copy == command.Switched:
+			c.fates[i] = switched
 		case o.Gone:
 			c.fates[i] = gone
-		case o.Deferred, o.Partly:
+		case o.Copy == command.Copying, o.Copy == command.CatchingUp:
+			c.fates[i] = copying
+		case o.Deferred, o.Copy == command.CaughtUp:
 			c.fates[i] = follows
 		}
 	}

@@ -63,6 +63,11 @@ func FinishEntry(move object.LocationVersion, departed *command.Departed) []byte
 	return newFinish(move, departed, "", 0).append(nil)
 }
 
+// DiscardedEntry notes that the copies of a batch with so many groups are gone.
+func DiscardedEntry(move object.LocationVersion, groups int) []byte {
+	return discarded(move, groups).append(nil)
+}
+
 // SettledEntry forgets moves whose source has settled them.
 func SettledEntry(moves []object.LocationVersion) []byte {
 	return (&settled{moves: moves}).append(nil)
@@ -78,8 +83,8 @@ type Batch struct {
 	From  object.PartitionID
 	To    object.PartitionID
 	IDs   []object.ID
-	// Returns says that these are groups whose move was cancelled.
-	Returns bool
+	// Of large groups: CopyOnly is for the Depart. Discard says that both partitions get a command.Discard in its place.
+	CopyOnly, Discard bool
 }
 
 // Settling are finished moves whose source has to be told.
@@ -100,7 +105,7 @@ func (m *Machine) Work() Work {
 	w := m.work()
 	out := Work{Floor: w.floor}
 	for _, b := range w.batches {
-		out.Batches = append(out.Batches, Batch{Move: b.move, Table: b.table, From: b.from, To: b.to, IDs: b.ids, Returns: b.returns})
+		out.Batches = append(out.Batches, Batch{Move: b.move, Table: b.table, From: b.from, To: b.to, IDs: b.ids, CopyOnly: b.step == copyStep, Discard: b.step == discardStep})
 	}
 	for _, from := range slices.Sorted(maps.Keys(w.settling)) {
 		slices.Sort(w.settling[from])

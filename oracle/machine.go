@@ -50,9 +50,6 @@ type finishedMove struct {
 	ids   []object.ID
 	fates []fate
 	next  object.LocationVersion // the batch of those that follow
-	back  object.LocationVersion // and of those that go back
-	// returned says that what is gone went back where it came from.
-	returned bool
 }
 
 // NewMachine makes a state machine; a nil logger discards.

@@ -46,7 +46,7 @@ func (m *Machine) moves() []catalog.Move {
 		if !b.done && !b.release {
 			moves = append(moves, catalog.Move{
 				Version: b.move, Table: b.table, From: b.from, To: b.to,
-				State: catalog.MovePending, Objects: len(b.ids), Started: time.UnixMicro(b.started).UTC(),
+				State: b.step.state(), Objects: len(b.ids), Started: time.UnixMicro(b.started).UTC(),
 			})
 		}
 	}

@@ -126,7 +126,7 @@ func (s *Service) intend(ctx context.Context, w *moveWait) error {
 	return nil
 }
 
-// handleCancelMoves has groups go back that have not arrived whole.
+// handleCancelMoves has groups stay that have not left yet.
 func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, error) {
 	request, err := decodeMoveRequest(req)
 	if err == nil {
@@ -200,7 +200,7 @@ func (m *Machine) collect(w *moveWait) {
 			continue
 		}
 		w.take(f, indexes)
-		moves = append(moves, f.next, f.back)
+		moves = append(moves, f.next)
 	}
 	slices.Sort(w.todo) // in the order of the request
 }
@@ -213,15 +213,13 @@ func (w *moveWait) take(f *finishedMove, indexes []int) {
 	}
 	for _, i := range indexes {
 		switch fates[w.request.IDs[i]] {
-		case gone:
-			if w.results[i] = catalog.Moved; f.returned {
-				w.results[i] = catalog.MoveCancelled
-			}
-		case goesBack:
-			w.joined[f.back] = append(w.joined[f.back], i)
+		case gone, switched:
+			w.results[i] = catalog.Moved
+		case cancelled:
+			w.results[i] = catalog.MoveCancelled
 		case deferred:
 			w.todo = append(w.todo, i)
-		case follows:
+		case follows, copying:
 			w.joined[f.next] = append(w.joined[f.next], i)
 		default:
 			w.results[i] = catalog.NotFound

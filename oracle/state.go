@@ -100,8 +100,27 @@ type batch struct {
 	pin     catalog.PinMode
 	origin  catalog.Origin
 	reasons []string // of each of ids; nil: that of origin. None once done.
-	// returns: these are groups whose move was cancelled when a part of them had left.
-	returns bool
+	step    groupStep
+}
+
+// groupStep says what a batch does with groups that are too large to be moved at once. On disk: append only.
+type groupStep byte
+
+const (
+	moveStep    groupStep = iota // moves what can be moved, and begins or ends a copy
+	discardStep                  // they live in to: copies of them are discarded, which from has
+	copyStep                     // copies only
+)
+
+// state is that of a batch which is not finished.
+func (s groupStep) state() catalog.MoveState {
+	switch s {
+	case copyStep:
+		return catalog.MoveCopying
+	case discardStep:
+		return catalog.MoveDiscarding
+	}
+	return catalog.MovePending
 }
 
 // originOf is who moves an id of the batch, and why.
@@ -361,10 +380,9 @@ func (t *tx) busy(id object.ID) (b *batch, cancelled bool) {
 	return b, cancelled
 }
 
-// cancel has a group that is being moved go back, if a part of it is left at its source when the step ends that
-// is under way.
+// cancel has a group that is being moved stay, if it is at its source when the step ends that is under way.
 func (t *tx) cancel(id object.ID, b *batch) {
-	if !b.release && !b.returns && t.tables[id.Table()] == nil {
+	if !b.release && b.step != discardStep && t.tables[id.Table()] == nil {
 		t.b.Set(t.key(keyBusy, id), appendBool(binary.AppendUvarint(nil, uint64(b.move)), true))
 	}
 }
@@ -384,12 +402,12 @@ func (b *batch) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.from))
 	dst = binary.AppendUvarint(dst, uint64(b.to))
 	dst = binary.AppendVarint(appendIDs(dst, b.ids), b.started)
-	if b.pin == catalog.KeepPins && b.origin == (catalog.Origin{}) && b.reasons == nil && !b.returns {
+	if b.pin == catalog.KeepPins && b.origin == (catalog.Origin{}) && b.reasons == nil && b.step == moveStep {
 		return dst
 	}
 	dst = appendWish(dst, b.pin, &b.origin, b.reasons)
-	if b.returns {
-		dst = appendBool(dst, true)
+	if b.step != moveStep {
+		dst = append(dst, byte(b.step))
 	}
 	return dst
 }
@@ -404,7 +422,7 @@ func decodeBatch(v []byte) (*batch, error) {
 		b.pin, b.origin, b.reasons = d.wish(len(b.ids))
 	}
 	if len(d.b) > 0 {
-		b.returns = d.bool()
+		b.step = groupStep(d.byte())
 	}
 	return b, d.end()
 }

@@ -115,12 +115,11 @@ func (t *tx) whereFrom(c *beginMoves, n int) (object.PartitionID, intent) {
 		return 0, intent{busy: true}
 	}
 	if b := t.busyIn(id); b != nil {
-		// Who wants it pinned there, or not pinned, has that done when it is there.
-		if !b.release && b.to == c.to && (c.pin == catalog.KeepPins || c.pin == b.pin) {
-			return 0, intent{move: b.move}
-		}
-		if b.returns && b.from == c.to {
-			return 0, intent{result: catalog.MoveCancelled}
+		switch {
+		case b.step == discardStep && b.to == c.to:
+			return 0, intent{result: catalog.AlreadyThere}
+		case !b.release && b.to == c.to && (c.pin == catalog.KeepPins || c.pin == b.pin):
+			return 0, intent{move: b.move} // who wants it pinned there, or not pinned, has that done when it is there
 		}
 		return 0, intent{move: b.move, busy: true}
 	}
@@ -251,80 +250,79 @@ func (t *tx) beginReleases(c *beginReleases) int {
 	return n
 }
 
-// finish ends a batch. What is gone from its source has arrived. What there was no room
-// for follows in a batch that the same entry begins, so that it stays intended.
+// finish ends a batch. What is gone from its source has arrived. What there was no room for follows in a batch that the same entry
+// begins, so that it stays intended; so is it that copies are discarded.
 func (t *tx) finish(c *finish) {
 	b := t.batches[c.move]
 	if b == nil || b.done || len(c.fates) != len(b.ids) {
 		return
 	}
-	moved, missing := 0, 0
+	moved, missing, stopped := 0, 0, 0
 	exists := t.placed(b.table) != nil
-	var next, back *batch
+	var next, left, undone *batch
 	for i, id := range b.ids {
-		_, cancelled := t.busy(id)
+		_, cancel := t.busy(id)
 		t.deleteBusy(id)
-		if c.fates[i] == follows && (b.release || !exists) {
-			c.fates[i] = stays
+		if c.fates[i] == follows || c.fates[i] == copying {
+			if b.release || !exists {
+				c.fates[i] = stays
+			} else if cancel {
+				c.fates[i] = cancelled
+			}
 		}
-		switch {
-		case c.fates[i] == follows && cancelled:
-			if back == nil {
-				back = t.makeBatch(source{b.to, b.table}, b.from)
-				back.started, back.returns = b.started, true
+		switch c.fates[i] {
+		case cancelled:
+			stopped++
+			undone = t.follow(undone, b, id, b.to, b.from, discardStep)
+		case follows, copying:
+			next = t.follow(next, b, id, b.from, b.to, moveStep, reasonAt(b.reasons, i)...)
+			if c.fates[i] == copying {
+				next.step = copyStep
 			}
-			c.fates[i] = goesBack
-			t.join(back, id)
-			t.enterHome(id)
-		case c.fates[i] == follows:
-			if next == nil {
-				next = t.makeBatch(source{b.from, b.table}, b.to)
-				next.started, next.pin, next.origin, next.returns = b.started, b.pin, b.origin, b.returns
-			}
-			t.join(next, id, reasonAt(b.reasons, i)...)
-			t.enterHome(id)
-		case c.fates[i] == stays:
+		case stays:
 			missing++
-		case c.fates[i] == gone:
-			moved++
-			if exists {
+		case gone, switched:
+			if moved++; exists && b.step != discardStep {
 				t.relocate(b, i, c.at)
+			}
+			if exists && c.fates[i] == switched {
+				left = t.follow(left, b, id, b.from, b.to, discardStep)
 			}
 		}
 	}
 	t.Forgettable += uint64(moved)
 	t.unfinished--
 	t.changed = true
-	if b.release {
+	if b.release || b.step == discardStep { // nothing is to be settled
 		delete(t.batches, b.move)
 		t.b.Delete(numberKey(keyBatch, uint64(b.move)))
 		return
 	}
-	f := &finishedMove{move: b.move, ids: b.ids, fates: c.fates, returned: b.returns}
+	f := &finishedMove{move: b.move, ids: b.ids, fates: c.fates}
 	if next != nil {
-		t.saveBatch(next)
 		f.next = next.move
 	}
-	if back != nil {
-		t.saveBatch(back)
-		f.back = back.move
+	for _, n := range []*batch{next, left, undone} {
+		if n != nil {
+			t.saveBatch(n)
+		}
 	}
 	t.finished = append(t.finished, f)
-	if moved+missing > 0 { // else it was a step of a large group: the last one tells of all
-		t.remember(b, c, moved, missing)
+	if moved+missing+stopped > 0 { // else it was a step of a large group: the last one tells of all
+		t.remember(b, c, moved, missing, stopped)
 	}
 	b.done, b.ids, b.reasons = true, nil, nil
 	t.saveBatch(b)
 }
 
-// enterHome gives a group that leaves its home in several steps an entry there until it has arrived. Who is told on the way
-// that a row does not exist compares it with the version that he came by: the move has not ended.
-func (t *tx) enterHome(id object.ID) {
-	table := t.placed(id.Table())
-	if t.tables[id.Table()] != nil || table == nil || !table.Placement.Static || len(t.slots) == 0 || !t.entry(id).IsZero() {
-		return
+// follow puts an id into a batch that follows another, and returns it. It is made where next is nil.
+func (t *tx) follow(next, before *batch, id object.ID, from, to object.PartitionID, s groupStep, reason ...string) *batch {
+	if next == nil {
+		next = t.makeBatch(source{from, before.table}, to)
+		next.started, next.pin, next.origin, next.step = before.started, before.pin, before.origin, s
 	}
-	t.setResidence(id, &residence{Location: t.slots[table.Slot(id)]})
+	t.join(next, id, reason...)
+	return next
 }
 
 // relocate writes the directory's entry of the nth id of a batch, which has left its
@@ -335,10 +333,6 @@ func (t *tx) relocate(b *batch, n int, at int64) {
 	u := Update{ID: id, Location: object.Location{Partition: b.to, Version: b.move}}
 	home := t.home(id)
 	switch pinned := b.pin == catalog.Pin; {
-	case b.returns && (b.to != home || r.pinned()): // the directory has not heard that it was under way
-		u.Kept = b.to == home
-		r.Location = u.Location
-		t.setResidence(id, &r)
 	case b.to == 0:
 		u.Gone = true
 		t.deleteEntry(id, &r)
@@ -354,16 +348,16 @@ func (t *tx) relocate(b *batch, n int, at int64) {
 }
 
 // remember keeps what became of a move, and forgets the oldest.
-func (t *tx) remember(b *batch, c *finish, moved, missing int) {
+func (t *tx) remember(b *batch, c *finish, moved, missing, cancelled int) {
 	m := catalog.Move{
 		Version: b.move, Table: b.table, From: b.from, To: b.to, State: catalog.MoveDone,
-		Objects: moved + missing, Moved: moved, Missing: missing, Reason: c.reason,
+		Objects: moved + missing + cancelled, Moved: moved, Missing: missing, Reason: c.reason,
 		Started: time.UnixMicro(b.started).UTC(), Finished: time.UnixMicro(c.at).UTC(),
 	}
-	switch {
-	case b.returns:
-		m.Reason = "the move was cancelled, and what had left comes back"
-	case moved == 0 && missing > 0:
+	if cancelled > 0 {
+		m.Reason = "the move was cancelled"
+	}
+	if moved == 0 {
 		m.State = catalog.MoveFailed
 	}
 	t.history = append(t.history, m)

@@ -237,8 +237,11 @@ func writesOf(body command.Body) (w writes) {
 			w.spans = append(w.spans, b.Loaded...)
 		}
 	case *command.Depart:
-		w.objects, w.spans = append(w.objects, b.Objects...), b.Spans
+		if !b.CopyOnly {
+			w.objects, w.spans = append(w.objects, b.Objects...), b.Spans
+		}
 	case *command.Arrive:
+		w.spans = b.Spans
 		for i := range b.Objects {
 			w.objects = append(w.objects, b.Objects[i].ID)
 		}

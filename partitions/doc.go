@@ -137,7 +137,7 @@
 // superset of the first rows, and only KeyOrder promises an order: the reader
 // sorts what it merges. The same group of an aggregated read may come several
 // times: the reader merges. Objects can be joined with those of other tables in their groups
-// (Program.Joins); where a part of a group is on its way, the read is refused as Apart.
+// (Program.Joins); where a group is on its way, the read is refused as Apart.
 //
 // Reads, Evaluates and Validates that meet changes of a transaction whose outcome is not
 // known wait for it, for Config.ParkedTime; then they are refused as Awaited.

@@ -167,7 +167,7 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.Depart:
-			if b.To != 0 && !r.beside(b.To) {
+			if b.To != 0 && !b.CopyOnly && !r.beside(b.To) {
 				q.IDs, q.Spans = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...)
 				return q, r.takeAway(ctx, table, q, conclusive)
 			}

@@ -24,7 +24,7 @@ const (
 func (c *Client) insist(ctx context.Context, r *route, k *call, unanswered error) (any, error) {
 	switch k.body.(type) {
 	case *command.Write, *command.Prepare:
-	case *command.Conclude, *command.Resolve, *command.Withdraw, *command.Settle, *command.RaiseFloor, *command.BuildIndex:
+	case *command.Conclude, *command.Resolve, *command.Withdraw, *command.Settle, *command.RaiseFloor, *command.BuildIndex, *command.Discard:
 		return nil, unanswered // they do not wait
 	default:
 		c.withdrawLater(k)

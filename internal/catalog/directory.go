@@ -73,7 +73,7 @@ const (
 	Barred
 	// Deferred: the table's Budget has no room for it now.
 	Deferred
-	// MoveCancelled: its group has gone back, or does, because somebody wants it where it was.
+	// MoveCancelled: its group stays, because somebody wants it where it was.
 	MoveCancelled
 )
 
@@ -103,10 +103,12 @@ type MoveState uint8
 
 // The states of a move. They are on disk: append only.
 const (
-	MovePending MoveState = iota // logged, not begun by the oracle's leader
-	MoveRunning                  // between departure and arrival
-	MoveDone                     // arrived
-	MoveFailed                   // none of its objects could be moved
+	MovePending    MoveState = iota // logged, not begun by the oracle's leader
+	MoveRunning                     // between departure and arrival
+	MoveDone                        // arrived
+	MoveFailed                      // none of its objects could be moved
+	MoveCopying                     // a large group lives at its source, and is copied
+	MoveDiscarding                  // it has moved, or stays: the rows that it does not need any more are removed at the source
 )
 
 // String names the state.
@@ -120,6 +122,10 @@ func (s MoveState) String() string {
 		return "done"
 	case MoveFailed:
 		return "failed"
+	case MoveCopying:
+		return "copying"
+	case MoveDiscarding:
+		return "discarding"
 	}
 	return "unknown"
 }

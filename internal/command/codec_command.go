@@ -28,7 +28,10 @@ const (
 	kindWithdrawWaiting
 	kindDepartGroups // a Depart with Spans, which come last
 	kindBuildIndex
-	kindDepartRows // a Depart with Spans and Rows, which come last
+	kindDepartRows  // a Depart with Spans and Rows, which come last
+	kindDepartCopy  // the same with CopyOnly
+	kindArriveSpans // an Arrive with Spans, which come first
+	kindDiscard
 )
 
 // AppendCommand encodes a command.
@@ -86,6 +89,8 @@ func AppendBody(dst []byte, body Body) []byte {
 	case *Depart:
 		kind := kindDepart
 		switch {
+		case b.CopyOnly:
+			kind = kindDepartCopy
 		case len(b.Spans) > 0 && b.Rows > 0:
 			kind = kindDepartRows
 		case len(b.Spans) > 0:
@@ -95,15 +100,19 @@ func AppendBody(dst []byte, body Body) []byte {
 		dst = appendUint(dst, uint64(b.Move))
 		dst = appendUint(dst, uint64(b.To))
 		dst = appendIDs(dst, b.Objects)
-		if len(b.Spans) > 0 {
+		if kind != kindDepart {
 			dst = appendSpans(dst, b.Spans)
 		}
-		if kind == kindDepartRows {
+		if kind == kindDepartRows || kind == kindDepartCopy {
 			dst = appendUint(dst, uint64(b.Rows))
 		}
 		return dst
 	case *Arrive:
-		dst = append(dst, kindArrive)
+		if len(b.Spans) > 0 {
+			dst = appendSpans(append(dst, kindArriveSpans), b.Spans)
+		} else {
+			dst = append(dst, kindArrive)
+		}
 		dst = appendUint(dst, uint64(b.Move))
 		dst = appendArrivals(dst, b.Objects)
 		return appendArrivalRevisions(dst, b.Objects)
@@ -131,6 +140,8 @@ func AppendBody(dst []byte, body Body) []byte {
 		return appendUint(dst, uint64(b.Version))
 	case *RaiseFloor:
 		return appendUint(append(dst, kindRaiseFloor), uint64(b.Floor))
+	case *Discard:
+		return appendIDs(appendUint(append(dst, kindDiscard), uint64(b.Move)), b.Groups)
 	case *BuildIndex:
 		return appendUint(appendUint(append(dst, kindBuildIndex), uint64(b.Table)), uint64(b.Index))
 	case *Prepare:
@@ -166,17 +177,24 @@ func (r *reader) body() Body {
 	switch kind := r.byte(); kind {
 	case kindWrite:
 		return r.write()
-	case kindDepart, kindDepartGroups, kindDepartRows:
-		b := &Depart{Move: r.version(), To: object.PartitionID(r.uint32()), Objects: r.ids()}
+	case kindDepart, kindDepartGroups, kindDepartRows, kindDepartCopy:
+		b := &Depart{Move: r.version(), To: object.PartitionID(r.uint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
 		if kind != kindDepart {
 			b.Spans = r.spans()
 		}
-		if kind == kindDepartRows {
+		if kind == kindDepartRows || kind == kindDepartCopy {
 			b.Rows = r.uint32()
 		}
 		return b
 	case kindArrive:
 		return r.arrive()
+	case kindArriveSpans:
+		spans := r.spans()
+		b := r.arrive()
+		b.Spans = spans
+		return b
+	case kindDiscard:
+		return &Discard{Move: r.version(), Groups: r.ids()}
 	case kindSettle, kindArrived:
 		b := &Settle{Arrived: kind == kindArrived}
 		if n := r.count(1); n > 0 {

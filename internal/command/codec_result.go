@@ -30,7 +30,7 @@ const (
 const (
 	departureGone byte = 1 << iota
 	departureDeferred
-	departurePartly
+	departureCopy // times the CopyState
 )
 
 // AppendOutcome encodes the answer to a command: a *Departed for a Depart, a *Vote
@@ -158,13 +158,13 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 		d.Objects = make([]Departure, n)
 		for i := range d.Objects {
 			flags := r.byte()
-			if flags > departureGone|departureDeferred|departurePartly {
+			if CopyState(flags/departureCopy) > Switched {
 				r.fail("unknown kind of departure")
 			}
 			d.Objects[i] = Departure{
 				Gone:     flags&departureGone != 0,
 				Deferred: flags&departureDeferred != 0,
-				Partly:   flags&departurePartly != 0,
+				Copy:     CopyState(flags / departureCopy),
 				Row:      r.bytes(),
 			}
 		}
@@ -187,8 +187,7 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 }
 
 func departureFlags(d *Departure) byte {
-	flags := flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | flag(d.Partly, departurePartly)
-	return flags
+	return flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | byte(d.Copy)*departureCopy
 }
 
 func answerFlags(refusal *Refusal, err *pgerror.Error) byte {

@@ -31,6 +31,9 @@ func exampleBodies() []Body {
 		&Depart{Move: 1},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}, {"c", "d"}}},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, Rows: 64},
+		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, CopyOnly: true},
+		&Arrive{Move: 2, Objects: []Arrival{{ID: "g"}, {ID: "a"}}, Spans: []Span{{"a", "b"}}},
+		&Discard{Move: 3, Groups: []object.ID{"g", "h"}},
 		&Arrive{Move: 5, Objects: []Arrival{{ID: "a", Row: []byte("r")}, {ID: "b"}, {ID: "c", Row: []byte{}}}},
 		&Arrive{Move: 5, Objects: []Arrival{{ID: "a", Row: []byte("r"), Revision: 1 << 60}, {ID: "b"}}},
 		&Settle{Moves: []object.LocationVersion{1, 2}},
@@ -51,7 +54,7 @@ func exampleOutcomes() []any {
 		&Departed{Refusal: &Refusal{Reason: Superseded}},
 		&Departed{Objects: []Departure{{Gone: true, Row: []byte("r")}, {Deferred: true}, {Gone: true}}},
 		&Departed{Objects: []Departure{{Gone: true, Row: []byte("r"), Revision: 9}, {Deferred: true}}},
-		&Departed{Objects: []Departure{{Gone: true}, {Partly: true}}, Members: []Arrival{{ID: "a", Row: []byte("r"), Revision: 7}, {ID: "b", Row: []byte("s")}}},
+		&Departed{Objects: []Departure{{Gone: true, Copy: Switched}, {Copy: Copying}}, Members: []Arrival{{ID: "a", Row: []byte("r"), Revision: 7}, {ID: "b", Row: []byte("s")}}},
 	)
 }
 

@@ -19,7 +19,7 @@ type Command struct {
 }
 
 // Body is what a command does: *Write, *Depart, *Arrive, *Settle, *InstallTable,
-// *DropTable, *InstallSlots, *RaiseFloor, *Prepare, *Conclude, *Resolve, *BuildIndex or
+// *DropTable, *InstallSlots, *RaiseFloor, *Prepare, *Conclude, *Resolve, *BuildIndex, *Discard or
 // *Withdraw.
 type Body interface{ body() }
 
@@ -150,7 +150,7 @@ const (
 	RowLocked
 	// Unlocked: locks that the transaction relies on were lost.
 	Unlocked
-	// Apart: some rows of the groups that a Read is to join are on their way between partitions. Join
+	// Apart: some of the groups that a Read is to join are on their way between partitions. Join
 	// them where all can be read.
 	Apart
 )
@@ -181,22 +181,31 @@ type Redirect struct {
 // Idempotent by Move: sent again, it gives the first answer.
 //
 // Objects may be groups (catalog.Group), all or none. Spans are then where their rows are, in all
-// tables that have the groups: the partition takes out all that it has of a group, or nothing. Of large groups
-// at most Rows rows leave, of 1 KiB; 0: as many as one step may take.
+// tables that have the groups: the partition takes out all that it has of a group, or nothing. One step has room for Rows rows
+// of 1 KiB; 0: as many as it may have. A group that is larger is copied, by this Depart and those that follow; see CopyState.
 type Depart struct {
 	Move    object.LocationVersion
 	To      object.PartitionID
 	Objects []object.ID
 	Spans   []Span
 	Rows    uint32
+	// CopyOnly says that nothing leaves: a group that is being copied is copied further, and others are deferred. It
+	// meets no locks.
+	CopyOnly bool
 }
 
-// Arrival is the Arrive of what has departed.
+// Arrival is the Arrive of what has departed, or was copied.
 func (b *Depart) Arrival(departed *Departed) *Arrive {
 	arrive := &Arrive{Move: b.Move}
 	for i := range departed.Objects {
-		if o := &departed.Objects[i]; o.Gone || o.Partly {
+		switch o := &departed.Objects[i]; {
+		case o.Gone:
 			arrive.Objects = append(arrive.Objects, Arrival{ID: b.Objects[i], Row: o.Row, Revision: o.Revision})
+			if o.Copy == Switched {
+				arrive.Spans = b.Spans
+			}
+		case o.Copy != NotCopied:
+			arrive.Objects = append(arrive.Objects, Arrival{ID: b.Objects[i], Row: []byte{}})
 		}
 	}
 	arrive.Objects = append(arrive.Objects, departed.Members...)
@@ -207,7 +216,7 @@ func (b *Depart) Arrival(departed *Departed) *Arrive {
 type Departed struct {
 	Refusal *Refusal
 	Objects []Departure // in the order of Depart.Objects
-	// Members are the rows of groups that are gone: they arrive with these, behind them.
+	// Members are the rows of groups that are gone, or copied: they arrive with these, behind them.
 	Members []Arrival
 }
 
@@ -220,11 +229,29 @@ type Departure struct {
 	// Deferred says that the object stays only because the rows of one answer have
 	// a bound: move it with a later Depart.
 	Deferred bool
-	// Partly says that some rows of a group have left, and that the others leave with later Departs. Row is the id of the
-	// first that stays.
-	Partly bool
+	// Copy says how far a large group has come.
+	Copy CopyState
 	// Revision is that of the row.
 	Revision object.Revision
+}
+
+// CopyState says how far the copy of a large group is. Until it is switched the group lives at its source.
+type CopyState uint8
+
+// The states of a copy. They are on disk: append only.
+const (
+	NotCopied  CopyState = iota
+	Copying              // some rows have not been copied yet
+	CatchingUp           // all have been; of some that were written since, the copy is old
+	CaughtUp             // the copy lacks nothing, and the Depart was CopyOnly
+	Switched             // the copy lacks nothing, and the group is gone; the source has to Discard its rows
+)
+
+// Discard ends the copies of groups, when their move has ended or was cancelled: rows that are hidden are removed, and those
+// that live here are not copied any more. It is sent again while Result.Rest is set. Copies that have begun after Move are left alone.
+type Discard struct {
+	Move   object.LocationVersion
+	Groups []object.ID
 }
 
 // Arrive puts objects that departed into their new partition: step two of a
@@ -232,13 +259,15 @@ type Departure struct {
 type Arrive struct {
 	Move    object.LocationVersion
 	Objects []Arrival
+	// Spans are set where a group that was copied is switched: rows appear there that Objects do not name.
+	Spans []Span
 }
 
 // Arrival is one object of an Arrive.
 type Arrival struct {
 	ID object.ID
 	// Row is the row, as the source had it; nil: the id arrives without an object. A group's is empty,
-	// and not nil, while it has arrived in part.
+	// and not nil, while it is being copied.
 	Row []byte
 	// Revision is the one that the row had.
 	Revision object.Revision
@@ -298,6 +327,7 @@ func (*DropTable) body()    {}
 func (*InstallSlots) body() {}
 func (*RaiseFloor) body()   {}
 func (*BuildIndex) body()   {}
+func (*Discard) body()      {}
 
 // String names the reason.
 func (r Reason) String() string {

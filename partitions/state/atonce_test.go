@@ -16,7 +16,7 @@ func transfer(t testing.TB, from, to *fixture, b *command.Depart) (departed *com
 }
 
 // TestGroupsMoveAtOnce holds that a group goes to another partition of the same log without being on its way, in steps if it is large:
-// after each one every row is in one of them, nothing is outgoing, and a row that is created goes to one of them alone.
+// after each one nothing is outgoing, and all rows are in one of them.
 func TestGroupsMoveAtOnce(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
@@ -37,8 +37,8 @@ func TestGroupsMoveAtOnce(t *testing.T) {
 				if again, done := transfer(t, a, b, depart); !done || again.Objects[0].Gone != departed.Objects[0].Gone {
 					t.Fatalf("step %d again: done %v, %+v", steps, done, again)
 				}
-				b.do(arrival(depart, a.do(depart).(*command.Departed))) // as a leader does who does not know of it
-				if n := count(a) + count(b); n != rows || a.m.Outgoing() != 0 || len(a.m.transit) != 0 {
+				b.do(depart.Arrival(a.do(depart).(*command.Departed))) // as a leader does who does not know of it
+				if n := max(a.ofGroup(groupTable, 7)+a.ofGroup(groupSibling, 7), b.ofGroup(groupTable, 7)+b.ofGroup(groupSibling, 7)); n != rows || a.m.Outgoing() != 0 || len(a.m.transit) != 0 {
 					t.Fatalf("step %d: %d rows of %d, %d moves outgoing", steps, n, rows, a.m.Outgoing())
 				}
 				for _, f := range []*fixture{a, b} {
@@ -60,12 +60,12 @@ func TestGroupsMoveAtOnce(t *testing.T) {
 					}
 					break
 				}
-				a.expect("create what has left", outcome(a.createMember(groupTable, 7, 1+steps, version)), fmt.Sprintf("elsewhere p2@%d", move))
-				a.expect("create what has not", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
-				rows++
+				a.expect("create among what was copied", outcome(a.createMember(groupTable, 7, 1+steps, version)), "1")
+				a.expect("create behind it", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
+				rows += 2
 				move += 10
 			}
-			if n := b.ofGroup(groupTable, 7) + b.ofGroup(groupSibling, 7); n != rows || count(a) != 0 {
+			if n := b.ofGroup(groupTable, 7) + b.ofGroup(groupSibling, 7); n != rows || a.ofGroup(groupTable, 7) != -1 {
 				t.Errorf("%d rows of %d have arrived", n, rows)
 			}
 		})

@@ -196,8 +196,10 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		cost = dropCost
 	case *command.Depart:
 		if len(b.Spans) > 0 && b.To != 0 {
-			cost = objectCost * m.limits.groupRows(b)
+			cost = objectCost * m.limits.stepRows(b.Rows)
 		}
+	case *command.Discard:
+		cost = objectCost * m.limits.stepRows(0)
 	case *command.Arrive:
 		for i := range b.Objects {
 			cost += costIn(v.Tables[b.Objects[i].ID.Table()], len(b.Objects[i].Row))

@@ -81,6 +81,14 @@ func (x *entry) reset(m *Machine, batch *storage.Batch, e replication.Entry) {
 
 // Object is of writes.Store.
 func (x *entry) Object(id object.ID) (*writes.Cell, error) {
+	if x.m.hidden.Has(id) {
+		x.knownAbsent(id)
+	}
+	return x.stored(id)
+}
+
+// stored is Object, also of one that is hidden. Who asks for such a one flushes the cells before, and afterwards.
+func (x *entry) stored(id object.ID) (*writes.Cell, error) {
 	if c := x.objects[id]; c != nil {
 		return c, nil
 	}
@@ -383,6 +391,7 @@ func (x *entry) writeObject(c *writes.Cell) {
 	} else {
 		x.batch.Delete(x.key)
 	}
+	x.noteRewritten(c.ID)
 	var entries []byte
 	if x.m.live.Indexed > 0 {
 		entries = x.writeEntries(c)

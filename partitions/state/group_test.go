@@ -80,17 +80,6 @@ func departure(t testing.TB, move object.LocationVersion, to object.PartitionID,
 	return b
 }
 
-func arrival(b *command.Depart, d *command.Departed) *command.Arrive {
-	a := &command.Arrive{Move: b.Move}
-	for i := range d.Objects {
-		if d.Objects[i].Gone {
-			a.Objects = append(a.Objects, command.Arrival{ID: b.Objects[i]})
-		}
-	}
-	a.Objects = append(a.Objects, d.Members...)
-	return a
-}
-
 // TestGroupsMoveWhole holds invariant 1 for groups: all rows of a group, in all of its tables, leave in
 // one step and arrive in one, and from then on the partition that they have left creates no more.
 func TestGroupsMoveWhole(t *testing.T) {
@@ -119,7 +108,7 @@ func TestGroupsMoveWhole(t *testing.T) {
 				t.Fatal("the other group has left, or this one has not")
 			}
 			for range 2 { // idempotent
-				b.do(arrival(depart, departed))
+				b.do(depart.Arrival(departed))
 			}
 			if b.ofGroup(groupTable, 7) != 3 || b.ofGroup(groupSibling, 7) != 1 {
 				t.Fatal("it has not arrived whole")
@@ -132,7 +121,7 @@ func TestGroupsMoveWhole(t *testing.T) {
 				f.reopen()
 			}
 			depart = departure(t, 30, 1, 7)
-			a.do(arrival(depart, b.do(depart).(*command.Departed)))
+			a.do(depart.Arrival(b.do(depart).(*command.Departed)))
 			if a.ofGroup(groupTable, 7) != 4 || a.ofGroup(groupSibling, 7) != 1 || b.ofGroup(groupTable, 7) != -1 {
 				t.Fatal("it has not come back whole")
 			}
@@ -172,141 +161,7 @@ func TestGroupsOfNewTables(t *testing.T) {
 	}
 }
 
-// TestLargeGroupsMoveInSteps holds that a group which is too large for one step moves in several; that all of
-// its rows are found meanwhile, each in one partition; and that rows are created meanwhile, each in one partition alone: what has
-// left its source and has not come is awaited. Also where the floor has passed the first steps.
-func TestLargeGroupsMoveInSteps(t *testing.T) {
-	for _, static := range []bool{false, true} {
-		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
-			a, b := grouped(t, static)
-			version := groupVersion(static)
-			rows := 2*maxGroupObjects + 10
-			w := &command.Write{Kind: command.Create, Table: groupTable, Schema: schemaVersion}
-			for n := range rows {
-				w.Targets = append(w.Targets, command.Target{ID: memberID(t, groupTable, 7, n%900+1000*n), Version: version, Row: rowOf(7, n%900, "x")})
-			}
-			a.expect("create", outcome(a.write(w)), fmt.Sprint(rows))
-			moved, move := 0, object.LocationVersion(20)
-			for {
-				depart := departure(t, move, 2, 7)
-				departed := a.do(depart).(*command.Departed)
-				moved += len(departed.Members)
-				arrive := arrival(depart, departed)
-				if departed.Objects[0].Partly {
-					arrive.Objects = append([]command.Arrival{{ID: depart.Objects[0], Row: departed.Objects[0].Row}}, arrive.Objects...)
-				}
-				b.do(arrive)
-				a.do(&command.Settle{Moves: []object.LocationVersion{move}})
-				if departed.Objects[0].Gone {
-					break
-				}
-				for _, f := range []*fixture{a, b} {
-					f.do(&command.RaiseFloor{Floor: move + 5})
-					f.reopen()
-				}
-				create := func(f *fixture, n int, version object.LocationVersion) string {
-					return outcome(f.write(&command.Write{Kind: command.Create, Table: groupTable, Schema: schemaVersion,
-						Targets: []command.Target{{ID: memberID(t, groupTable, 7, n), Version: version, Row: rowOf(7, 1, "x")}}}))
-				}
-				first, last := 1+int(move), 1_000_000_000+int(move) // neither exists
-				a.expect("create what has left", create(a, first, version), fmt.Sprintf("elsewhere p2@%d", move))
-				b.expect("create what has come", create(b, first, move), "1")
-				b.expect("create what has not come", create(b, last, move), "elsewhere")
-				b.expect("create what is on its way", create(b, last, move+10), "awaited")
-				a.expect("create what has not left", create(a, last, version), "1")
-				rows += 2
-				if a.ofGroup(groupTable, 7) != -1 || b.ofGroup(groupTable, 7) != -1 {
-					t.Fatal("a part of the group counts as all of it")
-				}
-				if n := a.m.Sizes()[groupTable].Objects + b.m.Sizes()[groupTable].Objects; n != int64(rows) {
-					t.Fatalf("%d rows are left of %d", n, rows)
-				}
-				move += 10
-			}
-			if b.ofGroup(groupTable, 7) != rows || a.ofGroup(groupTable, 7) != -1 {
-				t.Fatalf("%d rows have moved, %d have arrived", moved, b.ofGroup(groupTable, 7))
-			}
-			if moved != rows-2 { // created where the others came to
-				t.Errorf("%d rows have moved", moved)
-			}
-			b.expect("create in the end", outcome(b.createMember(groupTable, 7, 5, move)), "1")
-		})
-	}
-}
-
-// TestLargeGroupsGoBack holds that a group which has come in part goes back in steps, the last rows first; that each row is in one
-// partition meanwhile, also one that is created then; and that nothing is left where it was to come to.
-func TestLargeGroupsGoBack(t *testing.T) {
-	for _, static := range []bool{false, true} {
-		t.Run(fmt.Sprintf("static=%t", static), func(t *testing.T) {
-			a, b := grouped(t, static)
-			version := groupVersion(static)
-			const rows = 100
-			for n := range rows {
-				a.createMember([]object.TableID{groupTable, groupSibling}[n%2], 7, 8*n, version)
-			}
-			move := object.LocationVersion(10)
-			// step takes rows from one to the other, and returns whether that was the last one.
-			step := func(from, to *fixture) bool {
-				move += 10
-				depart := departure(t, move, to.m.partition, 7)
-				depart.Rows = 15
-				departed := from.do(depart).(*command.Departed)
-				arrive := arrival(depart, departed)
-				if departed.Objects[0].Partly {
-					arrive.Objects = append([]command.Arrival{{ID: depart.Objects[0], Row: departed.Objects[0].Row}}, arrive.Objects...)
-					if static {
-						m := &departed.Members[0]
-						to.expect("what is on its way", outcome(to.write(&command.Write{Kind: command.Create, Table: m.ID.Table(), Schema: schemaVersion,
-							Targets: []command.Target{{ID: m.ID, Version: move, Row: m.Row}}})), "awaited")
-					}
-				}
-				for range 2 {
-					to.do(arrive)
-				}
-				from.do(&command.Settle{Moves: []object.LocationVersion{move}})
-				for _, f := range []*fixture{a, b} {
-					f.do(&command.RaiseFloor{Floor: move + 1})
-					f.reopen()
-				}
-				return departed.Objects[0].Gone
-			}
-			for range 4 {
-				if step(a, b) {
-					t.Fatal("the group has moved in too few steps")
-				}
-			}
-			if n := b.m.Sizes()[groupTable].Objects; n == 0 {
-				t.Fatal("nothing has left")
-			}
-			b.expect("create what has come", outcome(b.createMember(groupTable, 7, 1, move)), "1")
-			for steps := 1; !step(b, a); steps++ {
-				first := outcome(a.createMember(groupTable, 7, 0, version))
-				if first != fmt.Sprintf("elsewhere p2@%d", move) {
-					t.Errorf("after %d steps back, a row that is not back is said to be %s", steps, first)
-				}
-				a.expect("create what has not left, or is back", outcome(a.createMember(groupSibling, 7, 900+steps, version)), "1")
-				b.expect("create what is back", outcome(b.createMember(groupSibling, 7, 950, move-10)), fmt.Sprintf("elsewhere p1@%d", move))
-				if a.ofGroup(groupTable, 7) != -1 || b.ofGroup(groupTable, 7) != -1 {
-					t.Fatal("a part of the group counts as all of it")
-				}
-				if steps > 10 {
-					t.Fatal("it does not end")
-				}
-			}
-			if n := a.ofGroup(groupTable, 7); n != rows/2+1 {
-				t.Errorf("%d rows are back", n)
-			}
-			if n := b.m.Sizes()[groupTable].Objects + b.m.Sizes()[groupSibling].Objects; n != 0 || b.ofGroup(groupTable, 7) != -1 {
-				t.Errorf("%d rows are left", n)
-			}
-			a.expect("create in the end", outcome(a.createMember(groupTable, 7, 5, move)), "1")
-			b.expect("create where it is not", outcome(b.createMember(groupTable, 7, 6, version)), "elsewhere")
-		})
-	}
-}
-
-// TestStepsTakeWhatTheyAreGiven holds that who moves a large group can have it leave in smaller steps, and not in larger ones.
+// TestStepsTakeWhatTheyAreGiven holds that who moves a large group can have it copied in smaller steps, and not in larger ones.
 func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
 	a, _ := grouped(t, false)
 	w := &command.Write{Kind: command.Create, Table: groupTable, Schema: schemaVersion}

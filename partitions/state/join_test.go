@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
-	"github.com/ssmr/ssmr/internal/object"
 )
 
 // joinSiblings pairs the rows of groupTable with those of groupSibling that have the same number.
@@ -60,39 +59,5 @@ func TestJoinsWithinGroups(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestJoinsRefuseHalfGroups holds that no partition joins while it has a part of a group.
-func TestJoinsRefuseHalfGroups(t *testing.T) {
-	a, b := grouped(t, false)
-	for n := range 10 {
-		a.createMember(groupTable, 7, n, 10)
-		a.createMember(groupSibling, 7, n, 10)
-	}
-	a.m.limits.GroupObjects = 6
-	before := a.joinSiblings(command.InnerJoin, 1, 0)
-	for move := object.LocationVersion(20); ; move++ {
-		depart := departure(t, move, 2, 7)
-		departed := a.do(depart).(*command.Departed)
-		arrive := arrival(depart, departed)
-		if departed.Objects[0].Gone {
-			b.do(arrive)
-			break
-		}
-		arrive.Objects = append([]command.Arrival{{ID: depart.Objects[0], Row: departed.Objects[0].Row}}, arrive.Objects...)
-		b.do(arrive)
-		a.do(&command.Settle{Moves: []object.LocationVersion{move}})
-		for _, f := range []*fixture{a, b} {
-			if got := f.joinSiblings(command.InnerJoin, 1, 0); got != command.Apart.String() {
-				t.Fatalf("half a group is joined: %s", got)
-			}
-		}
-	}
-	if got := b.joinSiblings(command.InnerJoin, 1, 0); got != before {
-		t.Errorf("where it has arrived: %s, in place of %s", got, before)
-	}
-	if got := a.joinSiblings(command.InnerJoin, 1, 0); got != "" {
-		t.Errorf("where it has left: %s", got)
 	}
 }

@@ -30,7 +30,7 @@ type Limits struct {
 	// StagedBytes bounds the rows that transactions have staged and that are kept in
 	// memory beside the store; negative: none. Default: 16 MiB.
 	StagedBytes int
-	// GroupObjects bounds the rows of groups that leave in one step. Default: 1024.
+	// GroupObjects bounds the rows of groups that leave, or are copied, in one step. Default: 1024.
 	GroupObjects int
 }
 

@@ -25,6 +25,10 @@ func (m *Machine) load(r storage.Reader) error {
 	if err := m.outcomes.Load(r); err != nil {
 		return err
 	}
+	if m.copies, err = stored.ReadCopies(r); err != nil {
+		return err
+	}
+	m.hidden = m.copies.Hidden()
 	outgoing := int64(0)
 	m.transit = nil
 	err = stored.Scan(r, stored.PrefixMoves, func(key, value []byte) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/locks"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/outcomes"
 	"github.com/ssmr/ssmr/partitions/state/reads"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -56,6 +57,8 @@ type Machine struct {
 	finished     []finished // to be told at the next commit
 	// transit are the moves out of here that are not known to have arrived. Apply owns it.
 	transit map[object.LocationVersion]bool
+	copies  stored.Copies  // of large groups that move
+	hidden  objects.Hidden // by those
 
 	outgoing atomic.Int64
 	applied  atomic.Uint64 // commands executed since start
@@ -98,6 +101,7 @@ func (m *Machine) Open(space *storage.Space) error {
 	if err := m.load(space); err != nil {
 		return fmt.Errorf("partition %d: %w", m.partition, err)
 	}
+	m.ShowHidden(m.hidden)
 	m.Start(space, m.live, m.sizes.newest(), m.sizes.of, m.idle())
 	m.pending, m.arrivals, m.ownTables = false, false, false
 	if m.events.Arrived != nil {
@@ -154,6 +158,7 @@ func (m *Machine) Committed(index uint64) {
 		m.pending, m.ownTables = false, false
 		changed = m.live
 	}
+	m.ShowHidden(m.hidden)
 	m.Show(index, changed, m.idle())
 	if len(m.finished) > 0 {
 		for i, f := range m.finished {
@@ -290,6 +295,8 @@ func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
 		return x.depart(b, false)
 	case *command.Arrive:
 		return x.arrive(b)
+	case *command.Discard:
+		return x.discard(b)
 	case *command.Settle:
 		return x.settleMoves(b)
 	case *command.Resolve:

@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"maps"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -32,10 +33,10 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		return refuse(b, command.SchemaNew).(*command.Departed), nil
 	}
 	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
-	left, groups := room{maxCost, maxDepartBytes}, x.groupRoom(b)
+	left, groups := room{maxCost, maxDepartBytes}, x.groupRoom(b.Rows)
 	for i, id := range b.Objects {
 		var d command.Departure
-		if len(b.Spans) > 0 {
+		if len(b.Spans) > 0 || b.CopyOnly {
 			d, err = x.departGroup(b, id, &groups, answer)
 		} else {
 			d, err = x.departOne(b, id, &left)
@@ -48,11 +49,13 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		x.value = stored.AppendDeparture(x.value[:0], &d)
 		x.batch.Set(x.key, x.value)
 	}
+	if !atOnce {
+		x.keepOutgoing(b.Move, answer.Members)
+	}
 	kind := stored.MoveDeparted
-	if atOnce {
+	if atOnce || b.CopyOnly {
 		kind = stored.MoveAtOnce
 	} else {
-		x.keepOutgoing(b.Move, answer.Members)
 		x.m.Begun()
 		x.m.outgoing.Add(1)
 		x.m.depart(b.Move, b.To)
@@ -77,6 +80,11 @@ func (m *Machine) depart(move object.LocationVersion, to object.PartitionID) {
 // departedFrom reports whether a move that is not known to have arrived has taken an
 // object out of spans.
 func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
+	for _, s := range spans {
+		if slices.ContainsFunc(x.m.hidden.In(s), func(h objects.HiddenSpan) bool { return x.m.transit[h.Left] }) {
+			return true, nil
+		}
+	}
 	for move := range x.m.transit { // one is enough: the order does not matter
 		for i := range spans {
 			lower := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, spans[i].Start)
@@ -193,7 +201,9 @@ func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 	}
 	for i := range b.Objects {
 		if t := live.Tables[b.Objects[i].ID.Table()]; t != nil && t.Desc.Grouped() {
-			x.arriveMember(b.Move, &b.Objects[i])
+			if err := x.arriveMember(b.Move, &b.Objects[i]); err != nil {
+				return nil, err
+			}
 			result.Affected++
 			continue
 		}
@@ -205,6 +215,7 @@ func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 			result.Affected++
 		}
 	}
+	x.arrivedCopies(b)
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, b.Move, "")
 	x.batch.Set(x.key, nil)
 	x.m.arrivals = true
@@ -228,7 +239,7 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 		if marked && m.Version > move {
 			return false, nil // it has gone on
 		}
-		return false, x.arriveGroup(move, a, m)
+		return false, x.arriveGroup(move, a)
 	}
 	c, err := x.Object(a.ID)
 	if err != nil {

@@ -336,7 +336,7 @@ func (x *entry) compareRanges(ranges []command.Range) (conflict *command.Conflic
 	}
 	x.flush()
 	c := conflicts.Comparison{
-		Schema: x.m.live, Programs: x.m.Programs, VisibleState: stored.NewVisible(x.batch, nil, nil), Worker: &x.m.worker,
+		Schema: x.m.live, Programs: x.m.Programs, VisibleState: stored.NewVisible(x.batch, x.m.hidden, nil, nil), Worker: &x.m.worker,
 		Objects: maxRangesScanned, Bytes: maxRangesScannedBytes,
 		Touched: func(t object.TableID) (uint64, error) { return x.m.sizes.lastTouched(t), nil },
 	}

@@ -76,7 +76,7 @@ func (p *preparing) created() ([]stored.Effect, *command.Vote, error) {
 
 // exists reports whether an object is there. It makes no cell for it.
 func (x *entry) exists(id object.ID) (bool, error) {
-	if x.m.sizes.of[id.Table()].Objects == 0 {
+	if x.m.sizes.of[id.Table()].Objects == 0 || x.m.hidden.Has(id) {
 		return false, nil
 	}
 	if c := x.objects[id]; c != nil {

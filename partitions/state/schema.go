@@ -69,6 +69,7 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	v := x.m.changeTables()
 	v.SetTable(b.Table, nil)
 	v.Dropped[b.Table] = true
+	x.dropCopies(b.Table)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, b.Table)
 	return &command.Result{Affected: size.Objects}, nil

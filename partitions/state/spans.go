@@ -11,11 +11,11 @@ import (
 // that are changed belong to the iterator until they are replaced, so that only drop
 // can take them back.
 func (x *entry) Scan(s command.Span, each func(*writes.Cell, int) (bool, error)) error {
-	return x.scanFrom(s, false, each)
+	return x.scanStored(s, x.m.hidden, false, each)
 }
 
-// scanFrom is scan, from the last object on where reverse is set.
-func (x *entry) scanFrom(s command.Span, reverse bool, each func(*writes.Cell, int) (bool, error)) (err error) {
+// scanStored is Scan of all objects but some, from the last one on where reverse is set.
+func (x *entry) scanStored(s command.Span, hidden objects.Hidden, reverse bool, each func(*writes.Cell, int) (bool, error)) (err error) {
 	it, err := x.batch.NewIterator(objects.AppendKey(nil, s.Start), objects.AppendKey(nil, s.End))
 	if err != nil {
 		return writes.StorageError(err)
@@ -29,7 +29,7 @@ func (x *entry) scanFrom(s command.Span, reverse bool, each func(*writes.Cell, i
 	if reverse {
 		first, next = it.Last, it.Prev
 	}
-	for ok := first(); ok; ok = next() {
+	for ok := first(); ok && (len(hidden) == 0 || hidden.Skip(it, reverse)); ok = next() {
 		value := it.Value()
 		r, err := objects.Decode(value)
 		if err != nil {

@@ -179,7 +179,7 @@ func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error
 	if g.t != nil && g.t.Staged > 0 {
 		include = []object.TransactionID{g.t.ID}
 	}
-	v := stored.NewVisible(g.x.batch, include, nil)
+	v := stored.NewVisible(g.x.batch, g.x.m.hidden, include, nil)
 	w, err := v.Walk(s, false)
 	if err != nil {
 		return writes.StorageError(err)

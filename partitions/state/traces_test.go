@@ -47,44 +47,20 @@ func TestWhoCameAndWentIsNoticed(t *testing.T) {
 	f.expect("but what was read before it", f.validate(third), "conflict")
 }
 
-// TestRangesOfMovingGroups holds that who has read of a group where rows have left since then is told, also where it found
-// none, and that who has read where they stay is not.
+// TestRangesOfMovingGroups holds that who has read of a group where rows have left since then is told, also where it found none.
 func TestRangesOfMovingGroups(t *testing.T) {
-	for _, back := range []bool{false, true} {
-		a, b := grouped(t, false)
-		for n := range 100 {
-			a.createMember(groupTable, 7, 2*n, 10)
-		}
-		from, to, move := a, b, object.LocationVersion(20)
-		step := func(rows uint32) {
-			depart := departure(t, move, to.m.partition, 7)
-			depart.Rows = rows
-			departed := from.do(depart).(*command.Departed)
-			arrive := arrival(depart, departed)
-			arrive.Objects = append([]command.Arrival{{ID: depart.Objects[0], Row: departed.Objects[0].Row}}, arrive.Objects...)
-			to.do(arrive)
-			from.do(&command.Settle{Moves: []object.LocationVersion{move}})
-			move += 10
-		}
-		leaves, stays := 31, 161
-		if back { // those that have come last leave first
-			step(90)
-			from, to, leaves, stays = b, a, 161, 31
-		}
-		read := func(n int) *command.Part { // there is no such row
-			spans := []command.Span{{Start: memberID(t, groupTable, 7, n), End: memberID(t, groupTable, 7, n+1)}}
-			q := from.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: spans, Limit: -1, View: command.View{Track: true}})
-			defer q.Close()
-			if err := q.Pin(); err != nil {
-				t.Fatal(err)
-			}
-			c := must(q.Next(context.Background()))
-			return &command.Part{Ranges: []command.Range{{Table: groupTable, Spans: spans, Print: c.Print}}}
-		}
-		before, behind := read(leaves), read(stays)
-		step(30)
-		from.expect("rows have left there", from.validate(before), "conflict")
-		from.expect("they are here still", from.validate(behind), "yes")
-		from.expect("they had left before", from.validate(read(leaves)), "yes")
+	a, _ := grouped(t, false)
+	for n := range 100 {
+		a.createMember(groupTable, 7, 2*n, 10)
 	}
+	read := func(group int) *command.Part { // there is no such row
+		spans := []command.Span{{Start: memberID(t, groupTable, group, 31), End: memberID(t, groupTable, group, 32)}}
+		c := a.readTracked(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: spans, Limit: -1, View: command.View{Track: true}})
+		return &command.Part{Ranges: []command.Range{{Table: groupTable, Spans: spans, Print: c.Print}}}
+	}
+	leaves, stays := read(7), read(8)
+	a.do(departure(t, 20, 2, 7))
+	a.expect("rows have left there", a.validate(leaves), "conflict")
+	a.expect("another group", a.validate(stays), "yes")
+	a.expect("they had left before", a.validate(read(7)), "yes")
 }

@@ -326,7 +326,7 @@ func (j *job) absent(ctx context.Context, g group, absent []int) (again bool, er
 		case l.Partition == it.part && l.Version == it.Version:
 			it.done, it.from = true, plan.FromOracle
 		case l.Partition != 0 && l.Version < it.Version:
-			// The directory hears of a move when it has ended, which is long for a large group. Until then nothing leaves
+			// The directory hears of a move when it has ended. Until then nothing leaves
 			// the partition that it has come to.
 			it.done = true
 		case l.Partition != 0:

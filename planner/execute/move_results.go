@@ -53,7 +53,7 @@ func (s *moveSum) tell(client *Settings) {
 // ended adds to an error what was moved.
 func (s *moveSum) ended(err error) error {
 	if err == nil && s.returned > 0 {
-		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: groups go back where they were").
+		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: groups stay where they are").
 			WithHint("Another MOVE GROUP wants them there, or has been cancelled.")
 	}
 	if err == nil && s.left > 0 {

@@ -69,7 +69,7 @@ func runGroupMove(r *reporter, o options) {
 	m.load(ctx, conn)
 	fmt.Printf("\n# a group moves to another partition and back; %d clients write to it, %d read and write others; %d nodes, %d Raft groups\n",
 		groupWriters, otherClients, o.nodes, o.groups)
-	fmt.Printf("%8s %10s %10s %14s %14s %10s %10s %16s %10s %10s\n", "MB", "seconds", "MB/s", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'")
+	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'")
 	for range o.rounds {
 		m.round(ctx, conn)
 	}
@@ -130,6 +130,8 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	time.Sleep(m.o.time)
 	lap(still)
 	m.exec(ctx, conn, fmt.Sprintf("MOVE GROUP chat WHERE room = 0 TO PARTITION %d", to))
+	switched := time.Since(began).Seconds()
+	m.awaitDiscard(ctx, conn)
 	lap(moving)
 	time.Sleep(m.o.time)
 	took[stillAgain] = time.Since(began)
@@ -139,12 +141,20 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	for i := range m.waits {
 		slices.Sort(m.waits[i])
 	}
-	seconds := took[moving].Seconds()
-	fmt.Printf("%8d %10.1f %10.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f\n", m.o.size, seconds, float64(m.o.size)/seconds,
+	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
 		rate(moving), 2*rate(moving)/(rate(still)+rate(stillAgain)),
 		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
 		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
 		milliseconds(m.others.longest[moving]))
+}
+
+// awaitDiscard waits until the source has removed the rows that were left there, which is part of what a move costs.
+func (m *groupMove) awaitDiscard(ctx context.Context, conn *pgx.Conn) {
+	for discarding := true; discarding; time.Sleep(100 * time.Millisecond) {
+		if err := conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM ssmr.moves WHERE state = 'discarding')").Scan(&discarding); err != nil {
+			m.r.Fatal(err)
+		}
+	}
 }
 
 // forget begins the measurement.

@@ -49,6 +49,76 @@ func moveGroups(t *testing.T, placement string) {
 	whole(t, harness.Connect(t, cluster.Nodes[0]))
 }
 
+// TestLargeGroupMoves holds that a group which takes many steps is whole in one partition at any instant, with all that is written
+// meanwhile, also where a node is lost; that a cancelled move leaves it where it is; and that no copy is left of either.
+func TestLargeGroupMoves(t *testing.T) {
+	for _, groups := range []string{"1", "4"} {
+		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, "--groups", groups)) })
+	}
+}
+
+func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
+	const rows = 6000
+	ctx := context.Background()
+	mover, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
+	harness.MustExec(t, conn, "CREATE TABLE placed (owner int, id int, n int, PRIMARY KEY (owner, id)) WITH (placement = 'least_loaded', 'placement.group' = 'owner')")
+	harness.MustExec(t, conn, "CREATE INDEX ON placed (n)")
+	harness.MustExec(t, conn, "INSERT INTO placed SELECT 0, g, 0 FROM generate_series(1, $1::int) g", rows)
+	number := func(sql string) (n int) {
+		t.Helper()
+		if err := conn.QueryRow(ctx, sql).Scan(&n); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+		return n
+	}
+	random, count, sum := rand.New(rand.NewPCG(1, 2)), rows, 0
+	place := func() int { return number("SELECT _partition FROM placed LIMIT 1") }
+	// move writes and reads until a move has ended, and calls copying if it sees the group being copied. It reports whether it has,
+	// and whether the group has moved.
+	move := func(copying func()) (seen, moved bool, err error) {
+		from, ended := place(), make(chan error, 1)
+		go func() {
+			_, err := mover.Exec(ctx, fmt.Sprintf("MOVE GROUP placed WHERE owner = 0 TO PARTITION %d", from%4+1))
+			ended <- err
+		}()
+		for len(ended) == 0 {
+			if !seen && number("SELECT count(*) FROM ssmr.moves WHERE state = 'copying'") > 0 {
+				seen = true
+				copying()
+			}
+			id := 1 + random.IntN(rows)
+			sum += number(fmt.Sprintf("WITH u AS (UPDATE placed SET n = n + 1 WHERE owner = 0 AND id = %d RETURNING 1) SELECT count(*) FROM u", id))
+			count -= number(fmt.Sprintf("WITH d AS (DELETE FROM placed WHERE owner = 0 AND id = %d AND n = 0 RETURNING 1) SELECT count(*) FROM d", id+1))
+			count += number(fmt.Sprintf("WITH i AS (INSERT INTO placed VALUES (0, %d, 0) ON CONFLICT DO NOTHING RETURNING 1) SELECT count(*) FROM i", 2*id))
+			whole(t, conn)
+			if n, s := number("SELECT count(*) FROM placed"), number("SELECT coalesce(sum(n), 0) FROM placed WHERE n > 0"); n != count || s != sum {
+				t.Fatalf("%d rows with a sum of %d, not %d with %d", n, s, count, sum)
+			}
+		}
+		waitUntil(t, "no copy is left", func() bool {
+			return number("SELECT count(*) FROM ssmr.moves WHERE finished IS NULL") == 0 && number("SELECT sum(objects) FROM ssmr.partitions") == count
+		})
+		if n := number("SELECT count(*) FROM placed WHERE owner = 0"); n != count || number("SELECT count(*) FROM ssmr.check_table('placed')") > 0 {
+			t.Fatalf("the group has %d rows of %d, or the index does not agree with them", n, count)
+		}
+		return seen, place() != from, <-ended
+	}
+	waitUntil(t, "a move is cancelled before its switch", func() bool {
+		_, moved, err := move(func() { _ = mover.PgConn().CancelRequest(ctx) })
+		if harness.SQLState(err) != "57014" && (err != nil || !moved) {
+			t.Fatalf("a move that is cancelled: moved %v, %v", moved, err)
+		}
+		return !moved
+	})
+	waitUntil(t, "a node is lost during a move", func() bool {
+		seen, moved, err := move(cluster.Nodes[2].Kill)
+		if err != nil || !moved {
+			t.Fatalf("moved %v, %v", moved, err)
+		}
+		return seen
+	})
+}
+
 // whole checks that each group is in one partition.
 func whole(t *testing.T, conn *pgx.Conn) {
 	t.Helper()

@@ -8,7 +8,7 @@ import (
 
 // Steps of what the oracle's leader drives, as internal/crashpoint names them.
 var (
-	stepsOfMoves   = []string{"Depart", "Arrive", "finish", "Settle", "settled"}
+	stepsOfMoves   = []string{"Depart", "Arrive", "finish", "Settle", "settled", "Discard"}
 	stepsOfSchemas = []string{"InstallTable", "advance"}
 )
 

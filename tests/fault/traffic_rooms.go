@@ -12,13 +12,13 @@ import (
 const (
 	roomCount = 6
 	roomPosts = 24
-	// largeRooms have so many rows more that they move in several steps.
+	// largeRooms have so many rows more that they are copied, in several steps.
 	largeRooms = 2
-	roomFiller = 300
+	roomFiller = 700
 )
 
 // rooms is traffic of posts that go from room to room, which are groups that move. Whoever looks finds each post in
-// one room, and each change of it has taken effect once.
+// one room, and each room in one partition; each change of a post has taken effect once.
 type rooms struct {
 	changed, unknown atomic.Int64
 }
@@ -56,6 +56,8 @@ func (t *rooms) step(c *client) {
 		t.change(c, "INSERT INTO post (id, room, n) VALUES ($1, $2, 0) ON CONFLICT (id) DO UPDATE SET room = excluded.room, n = post.n + 1", id, room)
 	case way == 5 && c.transactions:
 		t.visit(c)
+	case way == 6:
+		c.run("look where the rooms are", func(ctx context.Context, o *operation) error { return wholeRooms(ctx, o.conn) })
 	default:
 		c.run("look at all posts", func(ctx context.Context, o *operation) error {
 			_, err := posts(ctx, o.conn)
@@ -113,7 +115,18 @@ func allPosts(found map[int64]int64) error {
 	return nil
 }
 
-// finish also waits until no room is on its way: each is in one partition then.
+// wholeRooms looks whether each room is in one partition, and the large ones with all their rows.
+func wholeRooms(ctx context.Context, conn *pgx.Conn) error {
+	var divided, filler int64
+	err := conn.QueryRow(ctx, `SELECT count(*), (SELECT count(*) FROM filler) FROM (
+		SELECT room FROM (SELECT room, _partition FROM post UNION SELECT room, _partition FROM filler) r GROUP BY room HAVING count(*) > 1) d`).Scan(&divided, &filler)
+	if err == nil && (divided > 0 || filler != largeRooms*roomFiller) {
+		return wrongAnswer(fmt.Sprintf("%d rooms are in several partitions; the large ones have %d rows more", divided, filler))
+	}
+	return err
+}
+
+// finish holds that each change has taken effect once.
 func (t *rooms) finish(c *client) error {
 	return c.run("look at all posts, and where the rooms are", func(ctx context.Context, o *operation) error {
 		found, err := posts(ctx, o.conn)
@@ -127,13 +140,7 @@ func (t *rooms) finish(c *client) error {
 		if most := least + t.unknown.Load(); sum < least || sum > most {
 			return wrongAnswer(fmt.Sprintf("posts were changed %d times, and not %d to %d times", sum, least, most))
 		}
-		var divided int64
-		err = o.conn.QueryRow(ctx, `SELECT count(*) FROM (SELECT room FROM (SELECT room, _partition AS p FROM post UNION SELECT room, _partition FROM filler) r
-			GROUP BY room HAVING count(*) > 1) d`).Scan(&divided)
-		if err == nil && divided > 0 {
-			err = fmt.Errorf("%d rooms are in several partitions", divided)
-		}
-		return err
+		return wholeRooms(ctx, o.conn)
 	}).err
 }
 

@@ -114,38 +114,35 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 	if !live() {
 		return nil
 	}
-	outcome, err := driveExecute(t, r, b.From, &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs)})
+	if b.Discard {
+		return overIfNot(live, driveDiscard(t, r, b))
+	}
+	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs), CopyOnly: b.CopyOnly}
+	outcome, err := driveExecute(t, r, b.From, depart)
 	if err != nil {
 		return overIfNot(live, err)
 	}
 	departed := outcome.(*command.Departed)
 	t.w.tally["moves"] += len(departed.Members)
-	for i := range departed.Objects {
-		if d := &departed.Objects[i]; d.Partly {
-			t.w.tally["steps of groups"]++
-			if b.Returns {
-				t.w.tally["steps back"]++
-			}
-		} else if d.Row != nil {
-			t.w.tally["moves"]++
-		}
-	}
 	arrivals := make(map[object.PartitionID]*command.Arrive)
 	for i, d := range departed.Objects {
-		to := b.To
-		if to == 0 { // a release: the home hears of it
-			to = r.machine.(*oracle.Machine).Home(b.IDs[i])
+		switch {
+		case d.Copy == command.Switched:
+			t.w.tally["switches of groups"]++
+		case d.Copy != command.NotCopied:
+			t.w.tally["steps of groups"]++
+		case d.Row != nil:
+			t.w.tally["moves"]++
 		}
-		if !d.Gone && !d.Partly || to == 0 || b.To == 0 && to == b.From {
-			continue
+		if home := r.machine.(*oracle.Machine).Home(b.IDs[i]); b.To == 0 && d.Gone && home != 0 && home != b.From { // it hears of a release
+			if arrivals[home] == nil {
+				arrivals[home] = &command.Arrive{Move: b.Move}
+			}
+			arrivals[home].Objects = append(arrivals[home].Objects, command.Arrival{ID: b.IDs[i]})
 		}
-		if arrivals[to] == nil {
-			arrivals[to] = &command.Arrive{Move: b.Move}
-		}
-		arrivals[to].Objects = append(arrivals[to].Objects, command.Arrival{ID: b.IDs[i], Row: d.Row, Revision: d.Revision})
 	}
-	if len(departed.Members) > 0 {
-		arrivals[b.To].Objects = append(arrivals[b.To].Objects, departed.Members...)
+	if a := depart.Arrival(departed); b.To != 0 && len(a.Objects) > 0 {
+		arrivals[b.To] = a
 	}
 	for _, g := range t.w.groups[1:] {
 		p := object.PartitionID(g.id)
@@ -159,6 +156,21 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 		_, _ = driveExecute(t, r, b.From, &command.Settle{Moves: []object.LocationVersion{b.Move}, Arrived: true})
 	}
 	return overIfNot(live, drivePropose(t, r, oracle.FinishEntry(b.Move, departed)))
+}
+
+// driveDiscard ends the copies of groups.
+func driveDiscard(t *task, r *replica, b oracle.Batch) error {
+	for _, p := range []object.PartitionID{b.To, b.From} {
+		for more := true; more; {
+			outcome, err := driveExecute(t, r, p, &command.Discard{Move: b.Move, Groups: b.IDs})
+			if err != nil {
+				return err
+			}
+			more = len(outcome.(*command.Result).Rest) > 0
+		}
+	}
+	t.w.tally["discarded copies"]++
+	return drivePropose(t, r, oracle.DiscardedEntry(b.Move, len(b.IDs)))
 }
 
 // groupSpans are where the rows of groups are; none where the ids are those of objects.

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 )
 
-// largeGroup is a group whose rows move one by one, from partition 1 to 2, while they are read and changed.
+// largeGroup is a group whose rows are copied one by one, from partition 1 to 2, while they are read and changed.
 func largeGroup(static bool) *plan {
 	p := &plan{Seed: 1, Partitions: 3, Nodes: 3, Group: 1}
 	for range groupRows {
@@ -110,10 +110,10 @@ func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
 			return steps, o
 		}
 		steps, o := run(0, nil)
-		if o.err != nil || o.counts["steps of groups"] < groupRows-1 {
+		if o.err != nil || o.counts["steps of groups"] < groupRows-1 || o.counts["switches of groups"] != 1 {
 			t.Fatalf("static %v, without strikes: %v, %v", static, o.err, o.counts)
 		}
-		back := 0
+		cancelled := 0
 		for i, s := range strikes {
 			for at := 1; at <= steps; at++ {
 				if (at+i)%every != offset { // other strikes are at this step, or it is that of the other kind of table
@@ -123,12 +123,12 @@ func TestStrikesAtEveryStepOfAGroupsMove(t *testing.T) {
 				if o.err != nil {
 					t.Errorf("static %v, %s at step %d: %v", static, s.name, at, o.err)
 				}
-				back += o.counts["steps back"]
+				cancelled += o.counts["discarded copies"] - o.counts["switches of groups"]
 			}
 		}
-		if back == 0 {
-			t.Error("no group has gone back in several steps")
+		if cancelled <= 0 {
+			t.Error("no copy was cancelled")
 		}
-		t.Logf("static %v: %d steps, and %d steps back", static, steps, back)
+		t.Logf("static %v: %d steps, and %d copies were cancelled", static, steps, cancelled)
 	}
 }

@@ -112,6 +112,8 @@ func describe(w *world, body command.Body) string {
 			return fmt.Sprint(b.Moves) + " have arrived"
 		}
 		return fmt.Sprint(b.Moves)
+	case *command.Discard:
+		return fmt.Sprintf("move %d: %s", b.Move, names(w, b.Groups))
 	case *command.BuildIndex:
 		return fmt.Sprintf("index %d of table %d", b.Index, b.Table)
 	case *command.RaiseFloor:
@@ -167,7 +169,7 @@ func describeOutcome(w *world, outcome any) string {
 		}
 		s := ""
 		for i := range o.Objects {
-			s += fmt.Sprintf(" gone %v r%d", o.Objects[i].Gone, o.Objects[i].Revision)
+			s += fmt.Sprintf(" gone %v copy %d r%d", o.Objects[i].Gone, o.Objects[i].Copy, o.Objects[i].Revision)
 		}
 		return s
 	case *command.Vote:

@@ -176,6 +176,9 @@ func (f *Finder) entries(s command.Span, reverse bool, each func(e entry, id obj
 		if err != nil {
 			return err
 		}
+		if f.state.Hidden.Has(id) {
+			continue
+		}
 		if more, err := each(e, id); err != nil || !more {
 			return err
 		}

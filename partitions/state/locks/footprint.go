@@ -105,6 +105,9 @@ func (f *Footprint) Of(body command.Body) {
 			f.write(w)
 		}
 	case *command.Depart:
+		if b.CopyOnly {
+			return
+		}
 		for _, id := range b.Objects {
 			f.add(id, command.LockExclusive)
 		}
@@ -114,6 +117,9 @@ func (f *Footprint) Of(body command.Body) {
 	case *command.Arrive:
 		for i := range b.Objects {
 			f.add(b.Objects[i].ID, command.LockExclusive)
+		}
+		for _, s := range b.Spans {
+			f.Ranges = append(f.Ranges, Range{s, command.LockExclusive})
 		}
 	case *command.InstallTable:
 		f.Ranges = append(f.Ranges, Range{command.TableSpan(b.Table.ID), command.LockExclusive})

@@ -41,6 +41,9 @@ func (w *Walker) moveToNamed() bool {
 		} else {
 			n, w.named = w.named[0], w.named[1:]
 		}
+		if w.hidden.Has(n.ID) {
+			continue
+		}
 		if w.indexed = n.Row != nil; w.indexed {
 			w.buf = append(w.buf[:0], n.ID...)
 			w.ID, w.Record = w.buf, Record{Row: n.Row}

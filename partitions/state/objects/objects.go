@@ -65,6 +65,7 @@ type State struct {
 	// An object of a layer that is over stands for what is stored, also where it is gone. One that is under counts where
 	// there is nothing else. Of several the first counts.
 	Over, Under []Layer
+	Hidden      Hidden
 	// named, where narrowed is set, are those of the stored objects that are looked at, ascending.
 	narrowed bool
 	named    []Named
@@ -77,11 +78,14 @@ type Layer struct {
 	Decode func(value []byte) (r Record, present bool, err error)
 }
 
-// Plain reports whether nothing counts but what is stored.
+// Plain reports whether nothing counts but what is stored. Some of that may be hidden.
 func (s *State) Plain() bool { return len(s.Over) == 0 && len(s.Under) == 0 }
 
 // Object looks an object up.
 func (s *State) Object(id object.ID) (Record, bool, error) {
+	if s.Hidden.Has(id) {
+		return Record{}, false, nil
+	}
 	if s.Plain() {
 		return s.Store.Object(id)
 	}

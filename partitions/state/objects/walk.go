@@ -21,6 +21,7 @@ type Walker struct {
 	under    mergeIterator
 	narrowed bool // only those in named that are left are there
 	named    []Named
+	hidden   Hidden
 	indexed  bool // the object is what an index has of it
 	seek     []byte
 	buf      []byte // of id
@@ -37,6 +38,9 @@ func (s *State) Walk(span command.Span, reverse bool) (*Walker, error) {
 		return nil, err
 	}
 	w := &Walker{it: it, reverse: reverse, narrowed: s.narrowed, named: s.namedIn(span)}
+	if len(s.Hidden) > 0 {
+		w.hidden = s.Hidden.In(span)
+	}
 	if s.Plain() {
 		return w, nil
 	}
@@ -69,9 +73,14 @@ func (w *Walker) Next() (bool, error) {
 
 // move moves the iterator of what is stored.
 func (w *Walker) move() bool {
-	switch {
-	case w.narrowed:
+	if w.narrowed {
 		return w.moveToNamed()
+	}
+	return w.step() && (len(w.hidden) == 0 || w.hidden.Skip(w.it, w.reverse))
+}
+
+func (w *Walker) step() bool {
+	switch {
 	case w.started && w.reverse:
 		return w.it.Prev()
 	case w.started:

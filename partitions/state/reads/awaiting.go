@@ -3,7 +3,6 @@ package reads
 import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/partitions/state/schema"
-	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
 // Awaiting reports whether a command would be refused as Awaited, as far as can
@@ -17,7 +16,10 @@ func (m *Partition) Awaiting(w *command.Write) (bool, error) {
 	if t == nil {
 		return false, nil
 	}
-	src := stored.In(space)
+	src, err := m.lately(space)
+	if err != nil {
+		return false, err
+	}
 	for i := range w.Targets {
 		target := &w.Targets[i]
 		if target.Version == 0 || !target.Arriving && !t.Desc.Placement.Static {
@@ -28,7 +30,7 @@ func (m *Partition) Awaiting(w *command.Write) (bool, error) {
 		} else if found {
 			continue
 		}
-		st, _, _, err := v.Stand(t, src, target, w.Kind == command.Create)
+		st, _, _, err := v.Stand(t, &src, target, w.Kind == command.Create)
 		if err != nil {
 			return false, err
 		}

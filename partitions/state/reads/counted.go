@@ -25,5 +25,6 @@ func (q *Query) takeSize() error {
 // beside its answer.
 func (q *Query) seesWholeTable() bool {
 	return !q.read.View.Track && len(q.overlay) == 0 && q.read.Lookup == nil && q.visibleState.Plain() &&
+		len(q.visibleState.Hidden.In(command.TableSpan(q.read.Table))) == 0 &&
 		slices.Equal(q.spans, command.OrderSpans([]command.Span{command.TableSpan(q.read.Table)}, q.read.Table))
 }

@@ -15,7 +15,10 @@ func (m *Partition) GroupSize(ctx context.Context, group object.ID, room *int) (
 	if space == nil {
 		return stored.Size{}, false, storage.ErrClosed
 	}
-	state := stored.NewVisible(space, nil, nil)
+	state, err := m.lately(space)
+	if err != nil {
+		return stored.Size{}, false, err
+	}
 	for _, span := range m.Published.Load().GroupSpans(group) {
 		w, err := state.Walk(span, false)
 		if err != nil {

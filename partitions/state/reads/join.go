@@ -94,9 +94,8 @@ func newJoinedTable(join *command.Join, t *schema.Table, needed datum.Columns) j
 	return out
 }
 
-// wholeGroups reports whether each group whose objects the read may see is in the partition as a whole.
-// One that moves is not, where it takes several steps; and one that has left, but not arrived, is taken
-// not to be.
+// wholeGroups reports whether each group whose objects the read may see is in the partition. One that has left, but not
+// arrived, is taken not to be.
 func (q *Query) wholeGroups() (bool, error) {
 	group := q.t.Desc.Placement.Group.ID
 	whole := true
@@ -106,7 +105,7 @@ func (q *Query) wholeGroups() (bool, error) {
 			lower, upper := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.Start), stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.End)
 			if err := stored.ScanRange(q.visibleState.Reader, lower, upper, func(_, value []byte) error {
 				d, err := stored.DecodeDeparture(value)
-				whole = whole && !d.Gone && !d.Partly
+				whole = whole && !d.Gone
 				if err == nil {
 					err = q.worker.Env.Spend(compute.RowWork)
 				}
@@ -114,17 +113,6 @@ func (q *Query) wholeGroups() (bool, error) {
 			}); err != nil || !whole {
 				return false, err
 			}
-		}
-		lower, upper := stored.AppendObjectKey(nil, stored.PrefixMarkers, s.Start), stored.AppendObjectKey(nil, stored.PrefixMarkers, s.End)
-		if err := stored.ScanRange(q.visibleState.Reader, lower, upper, func(_, value []byte) error {
-			m, err := stored.DecodeMarker(value)
-			whole = whole && m.Upto == "" && m.Kind != stored.Arriving
-			if err == nil {
-				err = q.worker.Env.Spend(compute.RowWork)
-			}
-			return err
-		}); err != nil || !whole {
-			return false, err
 		}
 	}
 	return true, nil

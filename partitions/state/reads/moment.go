@@ -73,7 +73,7 @@ func (c *moment) fix(space *storage.Space, points int) (err error) {
 		runtime.Gosched()
 		turn = c.m.turn.Load()
 	}
-	if points == 1 || points > 1 && turn%2 == 0 {
+	if (points == 1 || points > 1 && turn%2 == 0) && c.newest.hidden != nil {
 		c.space, c.turn, c.points, c.looks, c.newest.index = space, turn, points, 0, c.m.shown.Load()
 	} else if c.snap, err = c.newest.snapshot(space); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (c *moment) torn() bool {
 	switch {
 	case c.space == nil:
 		return false
-	case c.m.Published.Load() != c.schema:
+	case c.m.Published.Load() != c.schema, c.m.hidden.Load() != c.newest.hidden:
 		return true
 	}
 	return c.looks > 1 && (c.turn%2 != 0 || c.m.turn.Load() != c.turn || c.newest.partial())
@@ -126,7 +126,8 @@ func (c *moment) visibleStateOf(v *command.View) (stored.Visible, error) {
 	case c.pinned != nil:
 		return c.pinned.visibleState(v)
 	case c.space != nil:
-		return stored.Visible{State: objects.State{Store: objects.Store{Reader: c.space, Cache: &c.m.Cache, Looks: &c.looks}}}, nil
+		store := objects.Store{Reader: c.space, Cache: &c.m.Cache, Looks: &c.looks}
+		return stored.Visible{State: objects.State{Store: store, Hidden: *c.newest.hidden}}, nil
 	case c.snap != nil:
 		return c.newest.visibleState(c.snap)
 	}

@@ -2,7 +2,9 @@ package reads
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
@@ -14,10 +16,12 @@ type newest struct {
 	added uint64 // of the intents, before they were asked
 	stale bool   // the intents were not asked
 	torn  bool   // the snapshot may have a part of a transaction
+
+	hidden *objects.Hidden // of the partition, when the look began
 }
 
 func (n *newest) begin(m *Partition) {
-	*n = newest{m: m, added: m.intents.Added()}
+	*n = newest{m: m, added: m.intents.Added(), hidden: m.hidden.Load()}
 }
 
 // hasIntents reports whether the read has to wait, because a transaction that may have been answered as
@@ -64,9 +68,10 @@ func (n *newest) snapshot(space *storage.Space) (*storage.Snapshot, error) {
 
 // visibleState is what is to be seen in the snapshot.
 func (n *newest) visibleState(snap *storage.Snapshot) (stored.Visible, error) {
-	if !n.torn {
-		return stored.NewVisible(snap, nil, nil), nil
+	hidden, err := n.m.hiddenIn(snap, n.hidden)
+	var partial []object.TransactionID
+	if n.torn && err == nil {
+		partial, err = stored.ReadPartial(snap)
 	}
-	partial, err := stored.ReadPartial(snap)
-	return stored.NewVisible(snap, partial, nil), err
+	return stored.NewVisible(snap, hidden, partial, nil), err
 }

@@ -40,8 +40,9 @@ type Partition struct {
 
 	Published atomic.Pointer[schema.Schema]
 	Reading   atomic.Pointer[storage.Space]
-	shown     atomic.Uint64 // index of an entry that readers see, with all before it
-	turn      atomic.Uint64 // odd while what was applied is about to be shown; see moment
+	shown     atomic.Uint64                  // index of an entry that readers see, with all before it
+	turn      atomic.Uint64                  // odd while what was applied is about to be shown; see moment
+	hidden    atomic.Pointer[objects.Hidden] // nil while it changes; another pointer after each change
 	underway  underway
 
 	mu    sync.Mutex
@@ -58,6 +59,7 @@ func (m *Partition) Configure(c Config, intents *locks.Intents) {
 func (m *Partition) Reset() {
 	m.Begun()
 	m.Hide()
+	m.HiddenChanges()
 	m.Changes.Reset()
 	m.Cache.Reset(m.Config.RecentBytes)
 	m.columns.Reset()

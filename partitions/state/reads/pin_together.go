@@ -12,7 +12,7 @@ func PinTogether(partitions []*Partition) ([]*Pinned, error) {
 	turns := make([]uint64, len(partitions))
 	for i, m := range partitions {
 		turns[i] = m.turn.Load()
-		p := &Pinned{m: m, users: 1, index: m.shown.Load(), schema: m.Published.Load(), idle: true}
+		p := &Pinned{m: m, users: 1, index: m.shown.Load(), schema: m.Published.Load(), idle: true, hidden: m.hidden.Load()}
 		if spaces[i] = m.Reading.Load(); spaces[i] == nil {
 			return nil, storage.ErrClosed
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
@@ -24,7 +25,8 @@ type Pinned struct {
 	snap   *storage.Snapshot
 	schema *schema.Schema
 	index  uint64
-	idle   bool // it has no transactions or moves to list
+	idle   bool            // it has no transactions or moves to list
+	hidden *objects.Hidden // of the partition, before the snapshot
 
 	mu     sync.Mutex // guards what follows
 	users  int        // queries under way, and the owner until Close
@@ -65,7 +67,7 @@ func (m *Partition) Pin() (*Pinned, error) {
 	if space == nil {
 		return nil, storage.ErrClosed
 	}
-	p := &Pinned{m: m, users: 1, index: m.shown.Load()}
+	p := &Pinned{m: m, users: 1, index: m.shown.Load(), hidden: m.hidden.Load()}
 	added, idle := m.underway.added.Load(), m.underway.none.Load()
 	var err error
 	if p.snap, err = space.Snapshot(); err != nil {
@@ -186,7 +188,8 @@ func (p *Pinned) visibleState(v *command.View) (stored.Visible, error) {
 			include = append(include[:len(include):len(include)], t)
 		}
 	}
-	return stored.NewVisible(p.snap, include, v.Outgoing), nil
+	hidden, err := p.m.hiddenIn(p.snap, p.hidden)
+	return stored.NewVisible(p.snap, hidden, include, v.Outgoing), err
 }
 
 // list reads what the state knows of transactions and moves.

@@ -39,11 +39,8 @@ func (v *Schema) Stand(t *Table, src Source, target *command.Target, creating bo
 	if err != nil {
 		return 0, where, 0, err
 	}
-	switch {
-	case found && m.Kind == stored.Vacant:
+	if found && m.Kind == stored.Vacant {
 		return Owned, where, max(m.Version, target.Version), nil
-	case found && m.Upto != "" || found && m.Kind == stored.Arriving:
-		return v.standBetween(target, m)
 	}
 	if found && m.Void(v.Floor) {
 		found = false
@@ -65,26 +62,6 @@ func (v *Schema) Stand(t *Table, src Source, target *command.Target, creating bo
 	}
 	st, err = v.arrival(src, target.Version, id)
 	return st, where, target.Version, err
-}
-
-// standBetween is Stand for a row of a group that is on its way in several steps. Rows before m.Upto have left their
-// source, and others have not; or they have come here. What is between the two is awaited. Where the group goes back
-// (Returning), the source hears of rows by a newer version than it has: they are awaited there.
-func (v *Schema) standBetween(target *command.Target, m stored.Marker) (Standing, object.Location, object.LocationVersion, error) {
-	before := target.ID < m.Upto
-	switch {
-	case m.Kind == stored.Forwarding && before && target.Version > m.Version:
-		return Awaited, object.Location{}, 0, nil
-	case m.Kind == stored.Forwarding && before, m.Kind == stored.Returning && !before:
-		return Elsewhere, m.Location(), 0, nil
-	case m.Kind == stored.Forwarding:
-		return Owned, object.Location{}, target.Version, nil
-	case before:
-		return Owned, object.Location{}, max(m.Version, target.Version), nil
-	case target.Version <= m.Version:
-		return Elsewhere, object.Location{}, 0, nil
-	}
-	return Awaited, object.Location{}, 0, nil
 }
 
 // arrival decides about a version that was made by a move.

@@ -31,6 +31,8 @@ import (
 //	indexes  + table, index                -> how far a local index is built
 //	entries  + table, index, keys, key of the object -> length of the latter; see package index
 //	heads    + object id                   -> what has to be known of a large row that goes; see heads.go
+//	copies   + group id                    -> how far a large group is copied, or that its rows are hidden
+//	rewritten + object id                  -> nothing: a row that was written since it was copied
 //
 // A transaction in a key is len(node) node incarnation sequence.
 const (
@@ -55,6 +57,8 @@ const (
 	PrefixIndexes
 	PrefixEntries
 	PrefixHeads
+	PrefixCopies
+	PrefixRewritten
 )
 
 // AppendObjectKey appends the key of something about an object.

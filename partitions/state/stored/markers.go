@@ -23,10 +23,6 @@ const (
 	Forwarding
 	// Released: the id was given up, so that its entry in the directory can go.
 	Released
-	// Arriving: rows of the group have come up to the marker's Upto, and the others will.
-	Arriving
-	// Returning: the group had begun to come, and goes back. Rows before the marker's Upto are here still.
-	Returning
 )
 
 // Marker is what is remembered of an id. A newer version always replaces an older.
@@ -35,8 +31,7 @@ type Marker struct {
 	Version object.LocationVersion
 	To      object.PartitionID
 	Left    uint64 // the log entry that the object left in; 0 where it did not, or was not noted
-	// Upto is set while a group is on its way in several steps: its rows before this id have left, or come. Where the marker is
-	// that of a row, all rows of its group from there up to this id have left.
+	// Upto is set where the marker is that of a group's row: all rows of the group from there up to this id have left.
 	Upto object.ID
 }
 
@@ -53,7 +48,7 @@ func AppendMarker(dst []byte, m Marker) []byte {
 
 // DecodeMarker is the inverse.
 func DecodeMarker(b []byte) (Marker, error) {
-	if len(b) == 0 || b[0] < byte(Vacant) || b[0] > byte(Returning) {
+	if len(b) == 0 || b[0] < byte(Vacant) || b[0] > byte(Released) {
 		return Marker{}, Corrupt("marker")
 	}
 	version, n := binary.Uvarint(b[1:])
@@ -77,7 +72,7 @@ func DecodeMarker(b []byte) (Marker, error) {
 
 // Location is where the marker sends who asks; zero means "ask the oracle".
 func (m Marker) Location() object.Location {
-	if m.Kind == Departed || m.Kind == Forwarding || m.Kind == Returning {
+	if m.Kind == Departed || m.Kind == Forwarding {
 		return object.Location{Partition: m.To, Version: m.Version}
 	}
 	return object.Location{}

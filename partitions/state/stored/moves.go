@@ -15,7 +15,7 @@ const (
 	MoveDeparted byte = iota + 1 // its objects are in outgoing markers
 	MoveSettled
 	MoveArrived // departed, and known to have arrived; the destination follows
-	MoveAtOnce  // departed and arrived in one entry: outgoing markers say what became of the objects, and have no rows
+	MoveAtOnce  // nothing is on its way: it has arrived in the same entry, or was only copied. Outgoing markers have no rows
 )
 
 // IsOutgoing reports whether rows of a move are in outgoing markers.
@@ -27,8 +27,8 @@ const (
 	outgoingStays byte = iota + 1
 	outgoingGone
 	outgoingDeferred
-	outgoingRow // gone; the revision and the row follow
-	outgoingPartly
+	outgoingRow  // gone; the revision and the row follow
+	outgoingCopy // the command.CopyState follows; also of a row that was copied
 )
 
 // DecodeMove reads the value of a key under PrefixMoves.
@@ -49,6 +49,8 @@ func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
 // AppendDeparture encodes an outgoing marker.
 func AppendDeparture(dst []byte, d *command.Departure) []byte {
 	switch {
+	case d.Copy != command.NotCopied:
+		return append(dst, outgoingCopy, byte(d.Copy))
 	case d.Gone && d.Row != nil:
 		dst = binary.AppendUvarint(append(dst, outgoingRow), uint64(d.Revision))
 		return append(dst, d.Row...)
@@ -56,19 +58,20 @@ func AppendDeparture(dst []byte, d *command.Departure) []byte {
 		return append(dst, outgoingGone)
 	case d.Deferred:
 		return append(dst, outgoingDeferred)
-	case d.Partly:
-		return append(append(dst, outgoingPartly), d.Row...)
 	}
 	return append(dst, outgoingStays)
 }
 
 // DecodeDeparture is the inverse; the row belongs to b.
 func DecodeDeparture(b []byte) (d command.Departure, err error) {
-	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingPartly {
+	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingCopy || b[0] == outgoingCopy && (len(b) != 2 || b[1] > byte(command.Switched)) {
 		return d, Corrupt("outgoing marker")
 	}
-	d.Gone = b[0] == outgoingGone || b[0] == outgoingRow
-	d.Deferred, d.Partly = b[0] == outgoingDeferred, b[0] == outgoingPartly
+	if b[0] == outgoingCopy {
+		state := command.CopyState(b[1])
+		return command.Departure{Gone: state == command.Switched, Copy: state}, nil
+	}
+	d.Gone, d.Deferred = b[0] == outgoingGone || b[0] == outgoingRow, b[0] == outgoingDeferred
 	row := b[1:]
 	if b[0] == outgoingRow {
 		revision, n := binary.Uvarint(row)
