@@ -54,7 +54,9 @@ func (a *Account) take(ctx context.Context, bytes int64) error {
 		if err := a.budget.take(ctx, a.owner, a.taken, wants); err != nil {
 			return err
 		}
-		a.taken += wants
+		if a.taken += wants; a.taken > SmallBytes {
+			a.budget.garbage.await(ctx, wants)
+		}
 	}
 	a.held += bytes
 	return nil

@@ -31,6 +31,7 @@ const (
 type Budget struct {
 	bytes, reserve int64
 	patience       time.Duration
+	garbage        garbage
 
 	mu      sync.Mutex // guards what follows
 	taken   int64

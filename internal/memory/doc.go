@@ -8,7 +8,7 @@
 //	err := sorting.Add(ctx, bytes)  // before the bytes are allocated
 //
 // What is counted is an estimate: the budget leaves room for what is not counted and for
-// what the garbage collector has not freed yet.
+// what the garbage collector has not freed yet. Where that room is used up, large accounts wait for the collector.
 //
 // # Who gets how much
 //

@@ -1,0 +1,44 @@
+package memory
+
+import (
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"testing"
+)
+
+// TestLargeTakersWaitForTheCollector holds that who takes much has garbage collected first where the heap has no room for it; and that
+// nobody else does.
+func TestLargeTakersWaitForTheCollector(t *testing.T) {
+	forced := func() uint64 {
+		s := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
+		metrics.Read(s)
+		return s[0].Value.Uint64()
+	}
+	collections := func(bytes int64, times int) uint64 {
+		before := forced()
+		budget := New(Config{Bytes: 1 << 30})
+		for range times {
+			h := Hold{Account: budget.Open()}
+			if err := h.Add(t.Context(), bytes); err != nil {
+				t.Fatal(err)
+			}
+			h.Account.Close()
+		}
+		return forced() - before
+	}
+	runtime.GC()
+	limit := debug.SetMemoryLimit(-1)
+	defer debug.SetMemoryLimit(limit)
+	debug.SetMemoryLimit(limit - heapRoom() + 32<<20)
+	if n := collections(4<<20, 10); n != 0 {
+		t.Errorf("%d collections where there is room", n)
+	}
+	if n := collections(64<<20, 3); n != 3 {
+		t.Errorf("%d collections for 3 values that have no room", n)
+	}
+	debug.SetMemoryLimit(1)
+	if n := collections(SmallBytes/2, 10); n != 0 {
+		t.Errorf("small statements have waited for %d collections", n)
+	}
+}
