@@ -2,7 +2,7 @@
 GO ?= go
 STATICCHECK ?= $(GO) tool staticcheck
 
-.PHONY: check format vet staticcheck imports test race cluster planted build
+.PHONY: check format vet staticcheck imports test race cluster planted fuzz build
 
 check: format vet staticcheck test race
 
@@ -45,3 +45,18 @@ cluster-%:
 planted:
 	@for bug in lost-release double-move left-entry duplicate missing-prepare no-dedup; do \
 		FAULT_PLANT=$$bug $(GO) test -count=1 -tags planted -run Planted ./tests/simulation || exit 1; done
+
+# Not part of CI. Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
+# more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
+FUZZPACKAGES ?= ./pgwire ./tests/protocol ./internal/cluster ./internal/replication ./internal/command ./partitions ./partitions/state ./oracle
+FUZZ ?= Fuzz
+FUZZTIME ?= 1m
+FUZZMEMORY ?= 1073741824
+FUZZWORKERS ?= 1
+fuzz:
+	@for package in $(FUZZPACKAGES); do \
+		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$package/*_test.go | cut -c6- | grep -E '$(FUZZ)'); do \
+			echo "$$package $$target"; \
+			$(GO) test -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
+				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package || exit 1; \
+		done; done
