@@ -14,6 +14,8 @@ type lexer struct {
 	pos  int // next byte
 	char int // bytes before counted that are not the first of a character, for char positions
 	seen int // bytes counted in char
+	// signs is the end of the + and - that were cut off an operator. Each is one by itself.
+	signs int
 }
 
 // charAt returns the position in characters, from 1, of a byte that is not
@@ -314,6 +316,11 @@ func (l *lexer) dollar(t *token) error {
 // operator of the standard has.
 func (l *lexer) operator(t *token) {
 	start := l.pos
+	if start < l.signs {
+		l.pos++
+		t.kind, t.text = kindSymbol, l.src[start:l.pos]
+		return
+	}
 	end := start
 	special := false
 	for end < len(l.src) && isOp(l.src[end]) {
@@ -326,6 +333,7 @@ func (l *lexer) operator(t *token) {
 		}
 		end++
 	}
+	l.signs = end
 	for !special && end > start+1 && (l.src[end-1] == '+' || l.src[end-1] == '-') {
 		end--
 	}

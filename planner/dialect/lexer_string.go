@@ -313,23 +313,27 @@ func (l *lexer) unicodeIdent(t *token) error {
 	return err
 }
 
-// uescape reads a UESCAPE clause, if one follows.
+// uescape reads a UESCAPE clause, if one follows. It reads no other U&, which would look ahead in its turn.
 func (l *lexer) uescape() (byte, error) {
-	rest := *l
-	word, err := rest.next()
-	if err != nil || !word.word("uescape") {
+	rest, word := *l, token{}
+	if rest.skipSpace() == nil {
+		rest.ident(&word)
+	}
+	if !word.word("uescape") {
 		return '\\', nil
 	}
-	value, err := rest.next()
+	err := rest.skipSpace()
+	value := token{char: int32(rest.charAt(rest.pos))}
+	if err == nil && lowerByte(rest.at(rest.pos)) != 'u' {
+		value, err = rest.next()
+	}
 	if err != nil {
 		return 0, err
 	}
-	if value.kind != kindString || len(value.text) != 1 ||
-		strings.IndexByte("0123456789abcdefABCDEF+'\" \t\n\r\f", value.text[0]) >= 0 {
-		if value.kind != kindString {
-			return 0, pgerror.New(pgerror.SyntaxError, "UESCAPE must be followed by a simple string literal").
-				At(int(value.char))
-		}
+	if value.kind != kindString {
+		return 0, pgerror.New(pgerror.SyntaxError, "UESCAPE must be followed by a simple string literal").At(int(value.char))
+	}
+	if len(value.text) != 1 || strings.IndexByte("0123456789abcdefABCDEF+'\" \t\n\r\f", value.text[0]) >= 0 {
 		return 0, pgerror.New(pgerror.SyntaxError, "invalid Unicode escape character").At(int(value.char))
 	}
 	l.pos = rest.pos

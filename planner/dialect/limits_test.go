@@ -109,3 +109,13 @@ func TestWeighingEnds(t *testing.T) {
 		t.Errorf("%d of %d bytes were weighed", part, whole)
 	}
 }
+
+// No token looks far ahead of itself. Otherwise the signs take hours, and the others fill the stack.
+func TestTokensLookLittleAhead(t *testing.T) {
+	for _, repeated := range []string{"+-", "U&'a' ", `U&"a" `, "U&'a' UESCAPE "} {
+		text := "SELECT " + strings.Repeat(repeated, 500_000)
+		if _, err := Parse(t.Context(), text); pgerror.As(err) == nil {
+			t.Errorf("%s: %v", repeated, err)
+		}
+	}
+}

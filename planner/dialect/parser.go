@@ -32,6 +32,18 @@ func newParser(ctx context.Context, text string) (*parser, error) {
 type pace struct {
 	ctx   context.Context
 	steps int
+	read  int // bytes of the text at the last look
+}
+
+// reached is step for who has read a text up to a byte: one token can be megabytes.
+func (p *pace) reached(offset int) error {
+	if offset-p.read < 4<<10 {
+		return nil
+	}
+	if p.read = offset; p.ctx.Err() != nil {
+		return context.Cause(p.ctx)
+	}
+	return nil
 }
 
 func (p *pace) step() error {

@@ -28,7 +28,7 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 	for {
 		t, err := l.next()
 		if err == nil {
-			err = pace.step()
+			err = pace.reached(l.pos)
 		}
 		if err != nil {
 			return nil, err
@@ -85,7 +85,7 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 	for {
 		t, err := l.next()
 		if err == nil {
-			err = pace.step()
+			err = pace.reached(l.pos)
 		}
 		if err != nil {
 			return nil, err

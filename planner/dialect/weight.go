@@ -16,10 +16,10 @@ func Weight(ctx context.Context, query string) int64 {
 	if len(query) < 1024 { // not worth a look: a word in three bytes
 		return weight + weightOfWord*int64(len(query))/3
 	}
-	l := lexer{src: query}
-	for i := range MaxTokens {
+	l, pace := lexer{src: query}, pace{ctx: ctx}
+	for range MaxTokens {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd || i%1024 == 1023 && ctx.Err() != nil {
+		if err != nil || t.kind == kindEnd || pace.reached(l.pos) != nil {
 			break
 		}
 		weight += weightOfWord
