@@ -217,7 +217,7 @@ func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Propos
 
 // propose has a command executed, or a checksum computed, and returns the result.
 func (g *Group) propose(ctx context.Context, c Addressed, checksum bool) (any, error) {
-	p, err := g.enqueueOne(c, 0, checksum)
+	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, checksum)
 	if err != nil {
 		return nil, err
 	}
@@ -230,6 +230,9 @@ func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum bool) (Prop
 	p.commands = p.single[:]
 	return g.enqueue(p)
 }
+
+// byteCost is what each byte of a command is taken to cost where its proposer tells no cost.
+const byteCost = 40 * time.Nanosecond
 
 // enqueue puts a new proposal into the queue. Errors mean that it is not there.
 func (g *Group) enqueue(p *proposal) (Proposal, error) {

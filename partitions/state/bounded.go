@@ -37,6 +37,8 @@ const (
 	entryBytes = 128
 	// coldCost is what it costs more to replace an object of a large transaction: no cache has so many.
 	coldCost = 4
+	// descriptorBytes is how much of a table's descriptor is decoded, made ready and stored for a unit of cost.
+	descriptorBytes = 20
 	// dropCost is that of a table that is dropped, whatever is in it.
 	dropCost = 500
 	// maxCost bounds what one entry of the log writes at once.
@@ -191,7 +193,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		staged, cold, bytes := m.transactions.stagedFor(b)
 		cost = objectCost*staged + coldCost*cold + bytes/readBytes
 	case *command.InstallTable:
-		cost = objectCost * len(b.Table.Columns)
+		cost = len(command.AppendTable(nil, b.Table)) / descriptorBytes
 	case *command.DropTable:
 		cost = dropCost
 	case *command.Depart:

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -172,5 +173,14 @@ func TestLargeReplacementsCost(t *testing.T) {
 	}
 	if absent, present := stage(0), stage(1); present <= absent {
 		t.Errorf("staged: %s without an object, %s with one", absent, present)
+	}
+}
+
+// A descriptor costs by its conditions too, so that several large ones are not installed in one entry.
+func TestDescriptorsCost(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	large := &catalog.Table{Checks: []catalog.Check{{Expr: make([]byte, 100<<10)}}}
+	if cost := f.m.Cost(&command.InstallTable{Table: large}); cost < EntryCost/4 {
+		t.Errorf("it costs %v", cost)
 	}
 }
