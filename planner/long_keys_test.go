@@ -29,3 +29,21 @@ func TestLongKeys(t *testing.T) {
 		}
 	}
 }
+
+// TestConstraintsTakeMemory: entries that are longer than their rows count, and so do the rows of a wide table that constraints look at.
+func TestConstraintsTakeMemory(t *testing.T) {
+	run := sessionAfter(t,
+		"CREATE TABLE t (id int PRIMARY KEY)", "CREATE UNIQUE INDEX ON t ((repeat('x', 15000) || id::text))",
+		"CREATE TABLE wide (id int PRIMARY KEY, "+numbered(1000, "c# int", ",")+", u int UNIQUE)",
+		numbered(20, "INSERT INTO wide (id) SELECT 10 * # + g FROM generate_series(1, 10) g", "; COMMIT; "))
+	const insert = "INSERT INTO t SELECT generate_series(1, 5000)"
+	for _, sql := range []string{insert, insert + " ON CONFLICT DO NOTHING"} {
+		var err error
+		if bytes := allocated(func() { err = run(sql) }); sqlState(err) != pgerror.OutOfMemory || bytes > 64<<20 {
+			t.Errorf("%s: %v, after %d bytes", sql, err, bytes)
+		}
+	}
+	if err := run("UPDATE wide SET u = id"); sqlState(err) != pgerror.OutOfMemory {
+		t.Errorf("the wide table: %v", err)
+	}
+}

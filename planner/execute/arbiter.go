@@ -49,7 +49,7 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 		}
 		for _, a := range arbiters {
 			if id := a.ids[i]; id != "" && a.there[id] == nil {
-				_, values, err := a.entry(&in.e.env, row.Values)
+				_, values, err := a.heldEntry(ctx, in.e, row.Values)
 				if err != nil {
 					return err
 				}
@@ -78,7 +78,10 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		}
 		var ids []object.ID
 		for i := range in.made {
-			if a.ids[i], _, err = a.entry(&in.e.env, in.made[i].Values); err != nil {
+			if err := look(ctx, i); err != nil {
+				return nil, err
+			}
+			if a.ids[i], _, err = a.heldEntry(ctx, in.e, in.made[i].Values); err != nil {
 				return nil, err
 			}
 			if a.ids[i] != "" {

@@ -26,6 +26,11 @@ const (
 	buildBeside = 2
 )
 
+// rowsAtOnce is buildAtOnce, or less for a wide table: each row has room for all columns.
+func rowsAtOnce(t *catalog.Table) int {
+	return min(buildAtOnce, 4*buildBytes/(len(t.Columns)*int(datum.SlotBytes)))
+}
+
 // building looks at all rows of a table, in several goroutines.
 type building struct {
 	*constraints
@@ -104,7 +109,7 @@ func (b *building) work(ctx context.Context, e *Execution) (err error) {
 func (b *building) see(ctx context.Context) (some []seenRow, err error) {
 	b.reading.Lock()
 	defer b.reading.Unlock()
-	for bytes := int64(0); len(some) < buildAtOnce && bytes < buildBytes; {
+	for bytes := int64(0); len(some) < rowsAtOnce(b.table) && bytes < buildBytes; {
 		row, ok, err := b.rows.Next(ctx)
 		if err != nil || !ok {
 			return some, err
@@ -190,7 +195,7 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 		print.Use(n.of)
 		made := make(map[object.ID][]datum.Datum, len(rows))
 		for i := range rows {
-			id, values, err := n.entry(&sub.env, rows[i].values)
+			id, values, err := n.heldEntry(ctx, sub, rows[i].values)
 			if err != nil || made[id] != nil { // it is looked whether that is so still
 				return false, nil
 			}
@@ -287,7 +292,7 @@ func (e *Execution) withoutEntries(ctx context.Context, t *catalog.Table, x *cat
 	ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
 	var wanted []object.ID
 	for i, c := range rows {
-		if ids[i], values[i], err = n.entry(&e.env, c.new); err != nil {
+		if ids[i], values[i], err = n.heldEntry(ctx, e, c.new); err != nil {
 			return nil, nil, err
 		}
 		if ids[i] != "" {

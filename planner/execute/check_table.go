@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -144,7 +145,7 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 	var last object.ID
 	for more := true; more; {
 		some := make([][]datum.Datum, 0, buildAtOnce)
-		for len(some) < buildAtOnce {
+		for bytes := int64(0); len(some) < rowsAtOnce(t) && bytes < buildBytes; {
 			read, ok, err := rows.Next(ctx)
 			if err != nil {
 				return err
@@ -161,7 +162,7 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 					return err
 				}
 			}
-			last = id
+			last, bytes = id, bytes+operator.RowBytes(read)
 			some = append(some, widened(t, columns, read))
 		}
 		if err := each(ctx, some); err != nil {

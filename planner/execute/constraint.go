@@ -19,11 +19,12 @@ type constraints struct {
 	indexes   []*catalog.Index
 	keys      []*catalog.ForeignKey
 	referrers []catalog.Referrer
-	// columns are those that partitions tell of each row, before and after.
+	// columns are those that partitions tell of each row, before and after; ascending.
 	columns []int
 }
 
-// rowChange is a row before a statement and after it; nil where there is none.
+// rowChange is a row before a statement and after it; nil where there is none. It may end with the last column
+// that the constraints are about.
 type rowChange struct{ old, new []datum.Datum }
 
 // constrained reports whether a plan writes a table in a way that concerns such constraints.
@@ -108,7 +109,7 @@ func (c *constraints) tell(w *writing, p command.Program) {
 func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, error) {
 	list := make([]rowChange, len(w.output.rows))
 	row := func(told []datum.Datum) []datum.Datum {
-		out := make([]datum.Datum, len(c.table.Columns))
+		out := make([]datum.Datum, c.columns[len(c.columns)-1]+1)
 		for n, i := range c.columns {
 			out[i] = told[n]
 		}
@@ -128,9 +129,12 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 		values = values[len(values)-w.output.told:]
 		if w.cmd.Kind == command.Delete {
 			list[i].old = row(values)
-			continue
+		} else {
+			list[i] = rowChange{new: row(values), old: row(values[len(c.columns):])}
 		}
-		list[i] = rowChange{new: row(values), old: row(values[len(c.columns):])}
+		if err := w.output.held.Add(ctx, int64(len(list[i].old)+len(list[i].new))*datum.SlotBytes); err != nil {
+			return nil, err
+		}
 	}
 	return list, nil
 }

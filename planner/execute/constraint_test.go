@@ -21,11 +21,11 @@ func TestLoopsOverRowsEndWithTheirContext(t *testing.T) {
 	cancel(cause)
 	table := &catalog.Table{OID: 1, Columns: make([]catalog.Column, 1), PrimaryKey: []int{0}}
 	w := &writing{}
-	w.cmd.Kind = command.Delete
+	w.cmd.Kind, w.output.told = command.Delete, 1
 	for range 1000 {
-		w.output.rows = append(w.output.rows, returned{row: datum.AppendTuple(nil, nil)})
+		w.output.rows = append(w.output.rows, returned{row: datum.AppendTuple(nil, []datum.Datum{datum.NewInt(1)})})
 	}
-	if _, err := (&constraints{table: table}).changes(ctx, w); !errors.Is(err, cause) {
+	if _, err := (&constraints{table: table, columns: []int{0}}).changes(ctx, w); !errors.Is(err, cause) {
 		t.Errorf("reading the changes: %v", err)
 	}
 	e := &Execution{}

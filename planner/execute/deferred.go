@@ -177,13 +177,16 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 		return err
 	}
 	defer e.Close()
-	rows := make([]rowChange, len(keys))
+	rows, width := make([]rowChange, len(keys)), slices.Max(k.Columns)+1
+	if err := e.held.Add(ctx, int64(len(rows)*width)*datum.SlotBytes); err != nil {
+		return e.toClient(err)
+	}
 	for i, key := range keys {
 		values, err := datum.DecodeTuple([]byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
 			return internalError("a deferred key: %v", err)
 		}
-		rows[i].new = make([]datum.Datum, len(child.Columns))
+		rows[i].new = make([]datum.Datum, width)
 		for n, c := range k.Columns {
 			rows[i].new[c] = values[n]
 		}

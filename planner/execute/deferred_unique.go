@@ -27,11 +27,11 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 		if err := look(ctx, i); err != nil {
 			return err
 		}
-		old, _, err := n.entry(&e.env, c.old)
+		old, _, err := n.heldEntry(ctx, e, c.old)
 		if err != nil {
 			return err
 		}
-		now, _, err := n.entry(&e.env, c.new)
+		now, _, err := n.heldEntry(ctx, e, c.new)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(written, buildAtOnce) {
+	for some := range slices.Chunk(written, rowsAtOnce(table)) {
 		there, err := e.find(ctx, table, x.Reads, some, 0)
 		if err != nil {
 			return err

@@ -74,6 +74,18 @@ func (n *entries) entry(env *expr.Env, row []datum.Datum) (id object.ID, values 
 	return id, values, err
 }
 
+// longEntry is the length from which an entry takes more than its row counts for: an expression can make it of nothing.
+const longEntry = 256
+
+// heldEntry is entry for who keeps those of many rows. The execution holds the memory of a long one.
+func (n *entries) heldEntry(ctx context.Context, e *Execution, row []datum.Datum) (object.ID, []datum.Datum, error) {
+	id, values, err := n.entry(&e.env, row)
+	if err == nil && len(id) >= longEntry {
+		err = e.held.Add(ctx, 2*int64(len(id)))
+	}
+	return id, values, err
+}
+
 // duplicate is the error about a key that another row has.
 func (n *entries) duplicate(values []datum.Datum) *pgerror.Error {
 	return command.DuplicateEntry(n.table, n.index.Name, n.key(values))
@@ -107,11 +119,11 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 		if err := look(ctx, i); err != nil {
 			return err
 		}
-		old, before, err := n.entry(&e.env, c.old)
+		old, before, err := n.heldEntry(ctx, e, c.old)
 		if err != nil {
 			return err
 		}
-		id, values, err := n.entry(&e.env, c.new)
+		id, values, err := n.heldEntry(ctx, e, c.new)
 		if err != nil {
 			return err
 		}

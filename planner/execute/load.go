@@ -20,6 +20,9 @@ const (
 	leastLoadBytes = 1 << 20
 )
 
+// runOfEntries bounds the keys of the entries that are sorted together: they can be much longer than their rows.
+const runOfEntries = 2 << 20
+
 // loading is an INSERT whose rows go to disk when they become many, to be loads of its transaction.
 type loading struct {
 	in      *insertion
@@ -138,6 +141,7 @@ func (l *loading) spillEntries(ctx context.Context, n *entries, to *load) error 
 	e := l.in.e
 	snap := e.x.deps.Catalog.Catalog()
 	l.rows = l.rows[:0]
+	bytes := 0
 	for i := range l.in.made {
 		if err := look(ctx, i); err != nil {
 			return err
@@ -149,6 +153,12 @@ func (l *loading) spillEntries(ctx context.Context, n *entries, to *load) error 
 		if id != "" {
 			at := object.Location{Partition: snap.Home(n.of, id).Partition}
 			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
+		}
+		if bytes += len(id); bytes >= runOfEntries {
+			if err := to.rows.Add(ctx, l.rows); err != nil {
+				return err
+			}
+			l.rows, bytes = l.rows[:0], 0
 		}
 	}
 	return to.rows.Add(ctx, l.rows)
