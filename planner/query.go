@@ -31,6 +31,9 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.Text, erro
 		return texts, nil
 	}
 	for _, t := range texts {
+		if ctx.Err() != nil {
+			return nil, s.clientError(ctx, ctx.Err())
+		}
 		st := &statement{text: t.SQL, offset: t.Offset}
 		if err := s.skim(ctx, st); err != nil {
 			return nil, s.clientError(ctx, shift(err, t.Offset))
@@ -73,7 +76,14 @@ func (s *Session) Query(ctx context.Context, text session.Text, index, count int
 	if st == nil {
 		st = &statement{text: text.SQL, offset: text.Offset}
 	}
-	done, err := s.query(ctx, st, sink)
+	var done session.Completion
+	var err error
+	if index > 0 { // statements that the session executes itself do not look
+		err = ctx.Err()
+	}
+	if err == nil {
+		done, err = s.query(ctx, st, sink)
+	}
 	if err == nil && index == count-1 && s.tx.block != explicit {
 		err = s.commit(ctx)
 	}

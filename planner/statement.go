@@ -232,7 +232,10 @@ func (st *statement) source() string {
 // use takes the memory that a statement holds which was read from a text.
 func (s *Session) use(ctx context.Context, st *statement, source string) error {
 	st.since = s.functions.StatementTime
-	if st.weight = dialect.Weight(context.Background(), source); st.sql {
+	if st.weight = dialect.Weight(ctx, source); ctx.Err() != nil { // it may have been weighed in part
+		return context.Cause(ctx)
+	}
+	if st.sql {
 		st.whole = strings.Clone(source)
 	}
 	st.planWeight = planWeight(st.plan)

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -39,8 +40,8 @@ type ArrayExpr struct {
 }
 
 // NewIn makes Left [NOT] IN (list). Where the elements have no common type with
-// Left it becomes a disjunction of comparisons, as in PostgreSQL.
-func NewIn(left Expr, list []Expr, not bool) (Expr, error) {
+// Left it becomes a disjunction of comparisons, as in PostgreSQL. It ends with ctx.
+func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) {
 	if len(list) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "an IN list must not be empty")
 	}
@@ -56,12 +57,26 @@ func NewIn(left Expr, list []Expr, not bool) (Expr, error) {
 		types = append(types, e.Type())
 	}
 	if t, ok := commonType(types); ok {
-		return newInCommon(left, list, t, not)
+		return newInCommon(ctx, left, list, t, not)
 	}
 	terms := make([]Expr, len(list))
+	typed := map[datum.Type]Expr{} // a literal on the left is read once for each type that it meets
 	for i, e := range list {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		l, known := typed[e.Type()]
+		if !known {
+			l = left
+			if _, literal := left.(*Const); literal && e.Type() != datum.Unknown {
+				if err := resolvePair("=", &l, &e); err != nil {
+					return nil, err
+				}
+				typed[e.Type()] = l
+			}
+		}
 		var err error
-		if terms[i], err = NewOperator("=", left, e); err != nil {
+		if terms[i], err = NewOperator("=", l, e); err != nil {
 			return nil, err
 		}
 	}
@@ -72,10 +87,13 @@ func NewIn(left Expr, list []Expr, not bool) (Expr, error) {
 	return NewNot(e)
 }
 
-func newInCommon(left Expr, list []Expr, t datum.Type, not bool) (Expr, error) {
+func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not bool) (Expr, error) {
 	var err error
 	list = append([]Expr(nil), list...)
 	for i := range list {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if list[i], err = Coerce(list[i], t, Implicit); err != nil {
 			return nil, err
 		}
@@ -86,6 +104,9 @@ func newInCommon(left Expr, list []Expr, t datum.Type, not bool) (Expr, error) {
 	}
 	want := args[1].Type()
 	for i := range list {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if list[i], err = Coerce(list[i], want, Implicit); err != nil {
 			return nil, err
 		}

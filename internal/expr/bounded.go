@@ -104,7 +104,7 @@ func boundedNode(e Expr) bool {
 		}
 		return true
 	case *RowIn:
-		return !slices.ContainsFunc(e.eq, func(c *comparison) bool { return !boundedComparison(c, e.children()) })
+		return !slices.ContainsFunc(e.children(), endless) && !slices.ContainsFunc(e.eq, func(c *comparison) bool { return !boundedComparison(c, nil) })
 	case *AnyAll:
 		return boundedCall(e.Fn, e.children())
 	case *Cast:

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -133,12 +134,12 @@ func TestBounded(t *testing.T) {
 		{must(NewOperator("-", money, NewParam(0, datum.Numeric))), true},
 		{must(Coerce(must(NewOperator("*", money, one)), money.Typ, Assignment)), true},
 		{must(NewCase(nil, []When{{must(NewOperator(">", n, one)), n}}, one)), true},
-		{must(NewIn(n, []Expr{one, n}, false)), true},
+		{must(NewIn(context.Background(), n, []Expr{one, n}, false)), true},
 		{must(NewBetween(n, one, n, false, false)), true},
 		{must(NewBetween(n, one, n, false, true)), true},
 		{must(NewBetween(long, one, n, false, false)), false},
-		{must(NewRowIn([]Expr{n, text}, [][]Expr{{one, text}}, false)), true},
-		{must(NewRowIn([]Expr{n, long}, [][]Expr{{one, long}}, false)), false},
+		{must(NewRowIn(context.Background(), []Expr{n, text}, [][]Expr{{one, text}}, false)), true},
+		{must(NewRowIn(context.Background(), []Expr{n, long}, [][]Expr{{one, long}}, false)), false},
 		{long, true},
 		{must(NewOperator("+", long, one)), false},
 		{must(NewOperator("*", must(NewCoalesce(long, money)), money)), false},
@@ -152,5 +153,21 @@ func TestBounded(t *testing.T) {
 		if nodes, ok := Bounded(c.e); ok != c.want || nodes == 0 {
 			t.Errorf("%s: bounded is %v, of %d nodes", Format(c.e), ok, nodes)
 		}
+	}
+}
+
+// The operands of a list of rows are not gone through for each comparison.
+func TestBoundedIsLinear(t *testing.T) {
+	n := NewColumn(0, datum.Int4, "n")
+	sum, err := NewOperator("+", n, n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	in, err := NewRowIn(t.Context(), []Expr{sum, n}, slices.Repeat([][]Expr{{n, n}}, 1000), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lists := testing.AllocsPerRun(1, func() { Bounded(in) }); lists > 100 {
+		t.Errorf("%v lists of operands were made", lists)
 	}
 }

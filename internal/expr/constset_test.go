@@ -20,7 +20,7 @@ func TestLongList(t *testing.T) {
 			v := 2 * rng.Int64N(int64(4*n))
 			list[i], there[v] = NewConst(datum.NewInt(v), datum.Int4), true
 		}
-		e, err := NewIn(NewColumn(0, datum.Int4, "a"), list, false)
+		e, err := NewIn(context.Background(), NewColumn(0, datum.Int4, "a"), list, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,10 @@
 package expr
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -58,12 +60,23 @@ func Append(dst []byte, e Expr) []byte {
 	return dst
 }
 
-// Equal reports whether two expressions are the same.
+// Equal reports whether two expressions are the same. It stops at the first difference.
 func Equal(a, b Expr) bool {
-	if a != nil && b != nil && a.extent().depth != b.extent().depth {
+	var heads []byte
+	return equal(a, b, &heads)
+}
+
+func equal(a, b Expr, heads *[]byte) bool {
+	if a == b || a == nil || b == nil {
+		return a == b
+	}
+	if x, y := a.extent(), b.extent(); x.depth != y.depth || x.nodes != y.nodes {
 		return false
 	}
-	return string(Append(nil, a)) == string(Append(nil, b))
+	first := a.appendHead((*heads)[:0])
+	*heads = b.appendHead(first)
+	return bytes.Equal(first, (*heads)[len(first):]) &&
+		slices.EqualFunc(a.children(), b.children(), func(a, b Expr) bool { return equal(a, b, heads) })
 }
 
 // Decode is the inverse of Append for all of b. It fails with XX001 on bytes

@@ -23,3 +23,32 @@ func (x *Index) Find(e Expr) (place int, ok bool) {
 	place, ok = x.places[string(Append(nil, e))]
 	return place, ok
 }
+
+// List is a list of expressions in which one is found without being compared with all. Who has it may append to Exprs.
+type List struct {
+	Exprs   []Expr
+	index   Index
+	indexed int // of Exprs
+}
+
+// Find returns the place of the first expression that is the Same; -1 if there is none.
+func (l *List) Find(e Expr) int {
+	for ; l.indexed < len(l.Exprs); l.indexed++ {
+		if _, known := l.index.Find(l.Exprs[l.indexed]); !known {
+			l.index.Add(l.Exprs[l.indexed], l.indexed)
+		}
+	}
+	if i, ok := l.index.Find(e); ok && l.Exprs[i].Type() == e.Type() {
+		return i
+	}
+	return -1
+}
+
+// Place is Find that appends an expression which is not there.
+func (l *List) Place(e Expr) int {
+	if i := l.Find(e); i >= 0 {
+		return i
+	}
+	l.Exprs = append(l.Exprs, e)
+	return len(l.Exprs) - 1
+}

@@ -1,6 +1,7 @@
 package expr_test
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -249,9 +250,9 @@ func (p *parser) binary(l Expr, op string, prec int) Expr {
 			for i, r := range list {
 				rows[i] = r.(*row).list
 			}
-			return p.must(NewRowIn(lr.list, rows, not))
+			return p.must(NewRowIn(context.Background(), lr.list, rows, not))
 		}
-		return p.must(NewIn(l, list, not))
+		return p.must(NewIn(context.Background(), l, list, not))
 	case "at":
 		p.want("time")
 		p.want("zone")

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -20,8 +21,8 @@ type RowIn struct {
 	eq         []*comparison // for each of Items
 }
 
-// NewRowIn makes left [NOT] IN (rows).
-func NewRowIn(left []Expr, rows [][]Expr, not bool) (Expr, error) {
+// NewRowIn makes left [NOT] IN (rows). It ends with ctx.
+func NewRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, error) {
 	if len(left) == 0 {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot compare rows of zero length")
 	}
@@ -31,11 +32,14 @@ func NewRowIn(left []Expr, rows [][]Expr, not bool) (Expr, error) {
 		}
 	}
 	if allCopyable(left) {
-		return expandRowIn(left, rows, not)
+		return expandRowIn(ctx, left, rows, not)
 	}
 	left = append([]Expr(nil), left...)
 	items := make([]Expr, 0, len(left)*len(rows))
 	for _, row := range rows {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		for i, x := range row {
 			if err := resolvePair("=", &left[i], &x); err != nil {
 				return nil, err
@@ -47,9 +51,12 @@ func NewRowIn(left []Expr, rows [][]Expr, not bool) (Expr, error) {
 }
 
 // expandRowIn writes the comparisons out, as PostgreSQL does.
-func expandRowIn(left []Expr, rows [][]Expr, not bool) (Expr, error) {
+func expandRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, error) {
 	terms := make([]Expr, len(rows))
 	for i, row := range rows {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		copied := make([]Expr, len(left))
 		for c := range left {
 			copied[c] = again(left[c])

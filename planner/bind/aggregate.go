@@ -24,6 +24,9 @@ type aggregation struct {
 
 // aggregate binds a call of an aggregate: what stands for it is a column.
 func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
+	if len(e.OrderBy) > maxResultColumns {
+		return nil, errTooManyColumns()
+	}
 	inner := &Clause{Name: p.Name, Scope: p.Scope, inside: true, aggregates: p.aggregates}
 	known, again := p.Scope.captured(), b.copiesOfWith // what a query of WITH knows of outer rows is no argument
 	args, err := b.exprs(e.Args, inner)

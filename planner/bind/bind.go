@@ -130,7 +130,7 @@ func New(ctx context.Context, c Config) *Binder {
 	if c.Format != nil {
 		b.format = *c.Format
 	}
-	b.format.Reserve, b.Config.Format = b.constant, &b.format
+	b.format.Meter, b.format.Reserve, b.Config.Format = literalMeter{b}, b.constant, &b.format
 	b.literals = expr.NewLiterals(&b.format)
 	b.Context, b.folder.Interrupt, b.optimizer.Folder = ctx, ctx, &b.folder
 	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, c.Statistics, c.Peek, c.Disabled
@@ -143,6 +143,12 @@ func (b *Binder) Env() *expr.Env {
 	c := &b.Config
 	return &expr.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, Turns: c.Turns}
 }
+
+// literalMeter ends the reading of a long literal with its statement.
+type literalMeter struct{ binder *Binder }
+
+// Spend implements datum.Meter.
+func (m literalMeter) Spend(int64) error { return m.binder.Interrupted() }
 
 // constant asks for the memory of a literal that may take much more than its text.
 func (b *Binder) constant(bytes int64) error {
@@ -158,7 +164,6 @@ type Binder struct {
 	Context        context.Context // of the call of Statement
 	nodes          int             // expressions that were bound
 	views          int             // that were
-	looks          int             // see look
 	members        int             // of grouping sets, see countSet
 	folder         expr.Folder
 	Config         Config
@@ -312,17 +317,14 @@ func (b *Binder) finish(p *plan.Plan) error {
 	p.ConstantBytes = b.constants + b.folder.Made
 	// Those of queries within others come behind these, and what they need is computed before.
 	for _, prog := range slices.Backward(b.optimizer.Programs) {
-		if b.Context.Err() != nil {
-			return context.Cause(b.Context)
-		}
 		if err := b.hide(prog); err != nil {
 			return err
 		}
 	}
 	b.hidden = append(b.hidden, b.optimizer.Number(queried, len(b.params.Types())+len(b.hidden))...)
 	for _, prog := range b.optimizer.Programs {
-		if b.Context.Err() != nil {
-			return context.Cause(b.Context)
+		if err := b.Interrupted(); err != nil {
+			return err
 		}
 		encode(prog)
 	}

@@ -165,9 +165,9 @@ func (b *Binder) step() error {
 	return b.Interrupted()
 }
 
-// Interrupted looks now and then whether the statement is still wanted.
+// Interrupted fails when the statement is no longer wanted. It costs a few nanoseconds.
 func (b *Binder) Interrupted() error {
-	if b.looks++; b.looks&255 == 0 && b.Context.Err() != nil {
+	if b.Context.Err() != nil {
 		return context.Cause(b.Context)
 	}
 	return nil

@@ -198,7 +198,7 @@ func (b *Binder) in(e *ast.In, p *Clause) (expr.Expr, error) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
-	return b.apply(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(x[0], x[1:], e.Not) })
+	return b.apply(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.Context, x[0], x[1:], e.Not) })
 }
 
 func (b *Binder) inRows(e *ast.In, row *ast.Row, p *Clause) (expr.Expr, error) {
@@ -218,7 +218,7 @@ func (b *Binder) inRows(e *ast.In, row *ast.Row, p *Clause) (expr.Expr, error) {
 		}
 		args = append(args, r.Args...)
 	}
-	x, err := expr.NewRowIn(left, rows, e.Not)
+	x, err := expr.NewRowIn(b.Context, left, rows, e.Not)
 	return x, blame(err, e, args)
 }
 

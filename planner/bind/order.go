@@ -55,6 +55,9 @@ func (k *sortKey) expr(sel *selection) expr.Expr {
 
 // sortKey finds what an item of ORDER BY or DISTINCT ON means.
 func (b *Binder) sortKey(e ast.Expr, clause string, sel *selection) (sortKey, error) {
+	if err := b.Interrupted(); err != nil {
+		return sortKey{}, err
+	}
 	if ref, ok := e.(*ast.ColumnRef); ok && !ref.Star && len(ref.Parts) == 1 {
 		i, err := sel.byName(ref, clause)
 		if err != nil {
@@ -186,6 +189,9 @@ func (b *Binder) distinctClause(s *ast.Select, sel *selection) error {
 
 // distinctOn binds DISTINCT ON: its expressions must be the first of ORDER BY.
 func (b *Binder) distinctOn(s *ast.Select, sel *selection) error {
+	if len(s.DistinctOn) > maxResultColumns {
+		return errTooManyColumns()
+	}
 	for _, e := range s.DistinctOn {
 		k, err := b.sortKey(e, "DISTINCT ON", sel)
 		if err != nil {
@@ -202,6 +208,9 @@ func (b *Binder) distinctOn(s *ast.Select, sel *selection) error {
 	for _, k := range sel.order {
 		if left == 0 {
 			break
+		}
+		if err := b.Interrupted(); err != nil {
+			return err
 		}
 		hit := false
 		for i, x := range sel.on {
@@ -220,6 +229,9 @@ func (b *Binder) distinctOn(s *ast.Select, sel *selection) error {
 	}
 	// What ORDER BY does not name is sorted by, too, so that equal rows meet.
 	for i, x := range sel.on {
+		if err := b.Interrupted(); err != nil {
+			return err
+		}
 		if !matched[i] {
 			sel.order = append(sel.order, sortKey{item: sel.find(x), x: x, at: s.DistinctOn[i]})
 		}

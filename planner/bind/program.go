@@ -16,13 +16,13 @@ func (b *Binder) hide(p *plan.Program) error {
 		}
 		return b.folder.Fold(e)
 	}
-	if err := eachExpr(&p.Program, fold); err != nil {
+	if err := b.eachExpr(&p.Program, fold); err != nil {
 		return err
 	}
-	if err := eachExpr(&p.Program, b.hideExpr); err != nil {
+	if err := b.eachExpr(&p.Program, b.hideExpr); err != nil {
 		return err
 	}
-	return eachExpr(&p.Program, func(e expr.Expr) (expr.Expr, error) {
+	return b.eachExpr(&p.Program, func(e expr.Expr) (expr.Expr, error) {
 		p.Params = p.Params || expr.HasParams(e)
 		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
 		return e, nil
@@ -54,10 +54,13 @@ func (b *Binder) hideExpr(e expr.Expr) (expr.Expr, error) {
 
 // eachExpr replaces every expression of a program. Lists are copied: stages at
 // the coordinator may share them.
-func eachExpr(p *command.Program, change func(expr.Expr) (expr.Expr, error)) error {
+func (b *Binder) eachExpr(p *command.Program, change func(expr.Expr) (expr.Expr, error)) error {
 	var err error
 	one := func(e *expr.Expr) {
-		if *e != nil && err == nil {
+		if *e == nil || err != nil {
+			return
+		}
+		if err = b.Interrupted(); err == nil {
 			*e, err = change(*e)
 		}
 	}

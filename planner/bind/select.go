@@ -387,6 +387,9 @@ func (b *Binder) valuesRows(list [][]ast.Expr, l *level) ([][]expr.Expr, []datum
 			return nil, nil, At(unmatched(err, seen, column), list[0][c])
 		}
 		for i := range rows {
+			if err := b.Interrupted(); err != nil {
+				return nil, nil, err
+			}
 			if rows[i][c], err = expr.Coerce(rows[i][c], t, expr.Implicit); err != nil {
 				return nil, nil, At(err, list[i][c])
 			}

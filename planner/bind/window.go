@@ -16,6 +16,13 @@ import (
 // bound; they are above all others.
 const windowBase = groupBase << 1
 
+// maxWindows bounds the windows of one query. Each is a stage, and can name another.
+const maxWindows = 1000
+
+func errTooManyWindows() error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "a query can have at most %d windows", maxWindows)
+}
+
 // windowing is the window functions of one query, and the windows that they are over.
 type windowing struct {
 	named   []ast.Window // of the WINDOW clause
@@ -158,6 +165,9 @@ func (c *windowCall) append(key []byte) []byte {
 
 // window binds the window of a call, and its frame.
 func (b *Binder) window(w *ast.Window, call *windowCall, p *Clause) error {
+	if len(p.windows.named) > maxWindows {
+		return errTooManyWindows()
+	}
 	full, err := windowOf(w, p.windows.named)
 	if err != nil {
 		return err
@@ -211,6 +221,9 @@ func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 func (b *Binder) windowClause(sel *selection, p *Clause) error {
 	named := sel.windows.named
 	for i := range named {
+		if err := b.Interrupted(); err != nil {
+			return err
+		}
 		for _, other := range named[:i] {
 			if other.Name == named[i].Name {
 				return windowError(&named[i], "window %q is already defined", other.Name)
@@ -266,7 +279,9 @@ func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error 
 	}
 	i, ok := g.known[string(key)]
 	if !ok {
-		i = len(g.windows)
+		if i = len(g.windows); i == maxWindows {
+			return errTooManyWindows()
+		}
 		g.windows = append(g.windows, def)
 		g.know(string(key), i)
 	}

@@ -36,6 +36,9 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	a := newAlterer(b, base)
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
 	for _, action := range slices.SortedStableFunc(slices.Values(s.Actions), func(x, y ast.AlterAction) int { return pass(x) - pass(y) }) {
+		if err := b.Interrupted(); err != nil {
+			return nil, err
+		}
 		if err := a.action(action); err != nil {
 			return nil, err
 		}

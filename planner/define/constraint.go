@@ -172,6 +172,9 @@ func cutRune(s string) string {
 // relations binds the constraints that wait and are about more than a row.
 func (d *definer) relations() error {
 	for _, u := range d.uniques {
+		if err := d.binder.Interrupted(); err != nil {
+			return err
+		}
 		if err := d.unique(u.con, u.columns); err != nil {
 			return err
 		}

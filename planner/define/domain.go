@@ -70,7 +70,10 @@ func (b *binder) domainConstraints(d *catalog.Definition, list []ast.Constraint)
 			if err != nil {
 				return err
 			}
-			checks = append(checks, check)
+			if checks = append(checks, check); checksSize(checks) > maxDefinition {
+				d.Domain.Checks = checks // for the caller to refuse
+				return nil
+			}
 		case ast.UniqueConstraint:
 			return pgerror.New(pgerror.SyntaxError, "unique constraints not possible for domains")
 		case ast.PrimaryKeyConstraint:

@@ -37,6 +37,9 @@ func (d *definer) foreignKey(con *ast.Constraint, columns []int) error {
 	if len(t.ForeignKeys) >= maxForeignKeys {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "a table can have %d foreign keys", maxForeignKeys)
 	}
+	if err := d.binder.Interrupted(); err != nil {
+		return err
+	}
 	parent, err := d.parent(con.References)
 	if err != nil {
 		return err

@@ -70,8 +70,10 @@ func definitionSize(t *catalog.Table) int {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		size += len(c.Name) + len(c.Missing)
-		if c.Default != nil {
-			size += len(c.Default.Text) + len(c.Default.Expr)
+		for _, value := range []*catalog.Default{c.Default, c.Generated} {
+			if value != nil {
+				size += len(value.Text) + len(value.Expr)
+			}
 		}
 		if c.Domain != nil {
 			size += checksSize(c.Domain.Checks)

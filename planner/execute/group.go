@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -33,7 +34,7 @@ func (j *job) groups(into []group, most int) []group {
 			at = append(at, i)
 		}
 	}
-	slices.SortStableFunc(at, func(a, b int) int { return int(j.items[a].part) - int(j.items[b].part) })
+	j.sortByPartition(at)
 	for len(at) > 0 {
 		n := 1
 		for n < len(at) && n < most && j.items[at[n]].part == j.items[at[0]].part {
@@ -43,6 +44,22 @@ func (j *job) groups(into []group, most int) []group {
 		at = at[n:]
 	}
 	return into
+}
+
+// sortByPartition sorts indexes of items, and leaves those of one partition in their order.
+func (j *job) sortByPartition(at []int) {
+	const few = 256
+	if len(at) <= few {
+		slices.SortStableFunc(at, func(a, b int) int { return int(j.items[a].part) - int(j.items[b].part) })
+		return
+	}
+	of := map[object.PartitionID][]int{}
+	for _, i := range at {
+		of[j.items[i].part] = append(of[j.items[i].part], i)
+	}
+	for _, p := range slices.Sorted(maps.Keys(of)) {
+		at = at[copy(at, of[p]):]
+	}
 }
 
 // partsOf lists the partitions of groups, each once.

@@ -30,10 +30,10 @@ func postpone(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	}
 	early := *q
 	early.Output = nil
+	var output expr.List
 	place := func(c logical.Column) int {
-		at := slices.IndexFunc(early.Output, func(o logical.Column) bool { return expr.Same(o.Expr, c.Expr) })
-		if at < 0 {
-			at = len(early.Output)
+		at := output.Place(c.Expr)
+		if at == len(early.Output) {
 			early.Output = append(early.Output, c)
 		}
 		return at
@@ -42,7 +42,7 @@ func postpone(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	for i, c := range q.Output {
 		if !late[i] {
 			places[i] = len(early.Output)
-			early.Output = append(early.Output, c)
+			early.Output, output.Exprs = append(early.Output, c), append(output.Exprs, c.Expr)
 		}
 	}
 	early.Order = slices.Clone(q.Order)

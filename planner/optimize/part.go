@@ -37,7 +37,14 @@ func (p *part) position(c logical.ColumnID) int {
 }
 
 // over gives an expression the positions of the part's columns.
-func (p *part) over(x expr.Expr) (expr.Expr, error) { return expr.MapColumns(x, p.position) }
+func (p *part) over(x expr.Expr) (expr.Expr, error) {
+	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Column); ok {
+			return c.At(p.position(c.Index)), p.planner.alive()
+		}
+		return e, nil
+	})
+}
 
 // filter drops rows for which conditions do not hold.
 func (p *part) filter(conds []condition) error {

@@ -69,29 +69,21 @@ func (p *pipeline) build() plan.Stage {
 // only ORDER BY names; for DISTINCT ON its expressions come first. The order is
 // by columns of these rows.
 func sortedRows(q *logical.Select) ([]expr.Expr, []command.Order) {
-	var rows []expr.Expr
-	rows = append(rows, q.On...)
-	base := len(rows)
+	on, rows := expr.List{Exprs: q.On}, expr.List{Exprs: slices.Clone(q.On)}
 	for _, c := range q.Output {
-		rows = append(rows, c.Expr)
+		rows.Exprs = append(rows.Exprs, c.Expr)
 	}
 	order := make([]command.Order, len(q.Order))
 	for i, k := range q.Order {
-		column := base + k.Column
-		if k.Column >= 0 {
-			if on := slices.IndexFunc(q.On, func(x expr.Expr) bool { return expr.Same(x, q.Output[k.Column].Expr) }); on >= 0 {
-				column = on
-			}
-		} else {
-			column = slices.IndexFunc(rows, func(x expr.Expr) bool { return expr.Same(x, k.Expr) })
-			if column < 0 {
-				column = len(rows)
-				rows = append(rows, k.Expr)
-			}
+		column := len(q.On) + k.Column
+		if k.Column < 0 {
+			column = rows.Place(k.Expr)
+		} else if at := on.Find(q.Output[k.Column].Expr); at >= 0 {
+			column = at
 		}
 		order[i] = command.Order{Column: column, Descending: k.Descending, NullsFirst: k.NullsFirst}
 	}
-	return rows, order
+	return rows.Exprs, order
 }
 
 // aggregate computes groups and aggregates: in the partitions where all
@@ -127,17 +119,12 @@ func mergeable(calls []*expr.Aggregate) bool {
 // inputs has the partitions send what the groups and aggregates are computed
 // from, and makes the stage compute over that.
 func (p *pipeline) inputs(stage *plan.Aggregate) {
-	var send []expr.Expr
+	var send expr.List
 	over := func(x expr.Expr) expr.Expr {
 		if _, constant := x.(*expr.Const); constant {
 			return x
 		}
-		i := slices.IndexFunc(send, func(s expr.Expr) bool { return expr.Same(s, x) })
-		if i < 0 {
-			i = len(send)
-			send = append(send, x)
-		}
-		return expr.NewColumn(i, x.Type(), expr.ColumnLabel(x))
+		return expr.NewColumn(send.Place(x), x.Type(), expr.ColumnLabel(x))
 	}
 	groups := make([]expr.Expr, len(stage.Groups))
 	for i, g := range stage.Groups {
@@ -152,7 +139,7 @@ func (p *pipeline) inputs(stage *plan.Aggregate) {
 		calls[i] = a.WithExprs(list)
 	}
 	stage.Groups, stage.Aggregates = groups, calls
-	p.scan.Program.Project, p.scan.Columns = send, len(send)
+	p.scan.Program.Project, p.scan.Columns = send.Exprs, len(send.Exprs)
 }
 
 // project computes the rows: in the partitions where nothing stands between.

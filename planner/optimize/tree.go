@@ -302,6 +302,9 @@ func (j *joining) conditions(x expr.Expr) ([]condition, error) {
 	}
 	var out []condition
 	for _, c := range conjuncts(x) {
+		if err := j.planner.alive(); err != nil {
+			return nil, err
+		}
 		parts, err := factored(c)
 		if err != nil {
 			return nil, err

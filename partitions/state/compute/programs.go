@@ -67,13 +67,13 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	p := &Program{Program: *decoded, bytes: len(b) + size*nodeBytes, aggregated: len(decoded.Aggregates)+len(decoded.GroupBy) > 0}
 	used := make(map[int]bool)
 	refer := func(e expr.Expr) {
-		if e != nil {
+		if e != nil && ctx.Err() == nil {
 			expr.Columns(e, used)
 		}
 	}
 	p.Bounded = len(b) <= MaxBoundedBytes && !p.Beside && len(p.Checks) == 0
 	weigh := func(e expr.Expr) {
-		if e != nil {
+		if e != nil && ctx.Err() == nil {
 			nodes, ok := expr.Bounded(e)
 			p.Nodes, p.Bounded = p.Nodes+nodes, p.Bounded && ok
 		}
@@ -87,6 +87,9 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 		weigh(e)
 	}
 	refer(p.Filter)
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	p.Unsteady = p.Filter != nil && expr.VolatilityOf(p.Filter) == expr.Volatile
 	p.Conditions = conditionsOf(p.Filter, p.Unsteady)
 	for _, e := range p.Project {
@@ -102,6 +105,9 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 		}
 		p.partials += width
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	p.Needed = p.Reads()
 	refer(p.ConflictFilter)
 	for _, s := range p.Set {
@@ -109,6 +115,9 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	}
 	for i := range p.Checks {
 		refer(p.Checks[i].Cond)
+	}
+	if err := ctx.Err(); err != nil { // columns may be missing
+		return nil, err
 	}
 	p.Read = datum.ColumnsOf(used)
 	p.Counts = len(p.Aggregates) > 0 && len(p.GroupBy) == 0 && p.Filter == nil && len(p.Joins) == 0 &&

@@ -26,13 +26,16 @@ const (
 	byColumns                // two columns are compared
 )
 
+// maxConditions bounds the parts that a filter is taken apart into: that cannot be interrupted.
+const maxConditions = 1024
+
 // conditionsOf takes a filter apart, unless it is unsteady.
 func conditionsOf(filter expr.Expr, unsteady bool) (all []Condition) {
 	if filter == nil {
 		return nil
 	}
 	parts := []expr.Expr{filter}
-	if and, ok := filter.(*expr.And); ok && !unsteady {
+	if and, ok := filter.(*expr.And); ok && !unsteady && len(and.Args) <= maxConditions {
 		parts = and.Args
 	}
 	for _, x := range parts {

@@ -14,6 +14,9 @@ import (
 // expr.Env.Spend.
 const rowWork = 256
 
+// workOf is what it costs to keep a row.
+func workOf(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.SlotBytes }
+
 // valuesRows evaluates rows of expressions.
 type valuesRows struct {
 	env    *expr.Env

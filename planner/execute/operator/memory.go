@@ -84,6 +84,9 @@ type room struct {
 
 func (r *Runtime) room(width int) (room, error) {
 	out := room{memory: r.Memory("A row")}
+	if ctx := r.Context(); ctx.Err() != nil {
+		return out, context.Cause(ctx)
+	}
 	if err := out.memory.Take(r.Context(), int64(width)*datum.SlotBytes); err != nil {
 		return out, err
 	}

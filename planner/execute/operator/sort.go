@@ -83,7 +83,7 @@ func (r *sortRows) sort(ctx context.Context) error {
 		if !ok {
 			break
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(workOf(row)); err != nil {
 			return err
 		}
 		if err := r.keep(ctx, sortRow{row, place}); err != nil {

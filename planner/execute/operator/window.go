@@ -114,7 +114,7 @@ func (r *windowRows) fill(ctx context.Context) error {
 			}
 			row = input
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(workOf(row)); err != nil {
 			return err
 		}
 		if r.part.last != nil && !r.sameValues(r.part.last, row, r.plan.Partition) {

@@ -1,0 +1,103 @@
+package planner
+
+import (
+	"context"
+	"runtime/metrics"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// watched is a context that notes the most work between two looks at it. Objects that are allocated stand for the work.
+type watched struct {
+	context.Context
+	sample     [1]metrics.Sample
+	last, most uint64
+}
+
+func (c *watched) Err() error {
+	c.sample[0].Name = "/gc/heap/allocs:objects"
+	metrics.Read(c.sample[:])
+	now := c.sample[0].Value.Uint64()
+	if c.last > 0 {
+		c.most = max(c.most, now-c.last)
+	}
+	c.last = now
+	return c.Context.Err()
+}
+
+func sessionWithTable(t *testing.T) *client {
+	t.Helper()
+	c := connect(t, newBackend(t, memory.New(1), Config{}), nil)
+	t.Cleanup(c.s.Close)
+	if err := c.query(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb)"); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// Planning looks at the context many times within a long list.
+func TestLongListsCanBeInterrupted(t *testing.T) {
+	const items = 40_000
+	c := sessionWithTable(t)
+	for name, sql := range map[string]string{
+		"literals":   "SELECT 1 FROM t WHERE v IN (" + numbered(items, "'#'", ",") + ")",
+		"rows":       "SELECT (1, 2) IN (" + numbered(items, "(#, #)", ",") + ")",
+		"values":     "VALUES (1), " + numbered(items, "('#')", ","),
+		"array":      "SELECT '{" + numbered(items, "#.5e30", ",") + "}'::numeric[] IS NULL",
+		"statements": numbered(items, "SET my.own = #", ";"),
+	} {
+		ctx := &watched{Context: t.Context()}
+		_ = ctx.Err()
+		var err error
+		if name == "statements" {
+			err = c.query(ctx, sql)
+		} else {
+			err = c.s.Parse(ctx, "", sql, nil)
+		}
+		if _ = ctx.Err(); err != nil || ctx.most > items/2 {
+			t.Errorf("%s: %d objects were allocated between two looks; error: %v", name, ctx.most, err)
+		}
+	}
+}
+
+// Not each item of a list is compared with all others, and no literal is read for each.
+func TestListsArePlannedInLinearTime(t *testing.T) {
+	c := sessionWithTable(t)
+	for name, statement := range map[string]func(n int) string{
+		"aggregates":  func(n int) string { return "SELECT greatest(" + numbered(n, "count(DISTINCT n + #)", ",") + ") FROM t" },
+		"their order": func(n int) string { return "SELECT array_agg(n ORDER BY " + numbered(n, "n + #", ",") + ") FROM t" },
+		"order":       func(n int) string { return "SELECT n FROM t ORDER BY " + numbered(n, "n + #", ",") },
+		"distinct":    func(n int) string { return "SELECT DISTINCT ON (" + numbered(n, "n + #", ",") + ") n FROM t" },
+		"mixed types": func(n int) string {
+			return "SELECT '[" + numbered(n, "#", ",") + "]' IN ('a'::text, " + numbered(n, "'#'::jsonb", ",") + ")"
+		},
+	} {
+		planned := func(n int) uint64 {
+			return allocated(func() {
+				if err := c.s.Parse(t.Context(), "", statement(n), nil); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+			})
+		}
+		if few, many := planned(200), planned(1600); many > 16*few {
+			t.Errorf("%s: %d bytes for 200 items, and %d for 1600", name, few, many)
+		}
+	}
+}
+
+func TestListsHaveBounds(t *testing.T) {
+	c := sessionWithTable(t)
+	for sql, code := range map[string]string{
+		"SELECT DISTINCT ON (" + numbered(1665, "n", ",") + ") n FROM t":                                    pgerror.TooManyColumns,
+		"SELECT array_agg(n ORDER BY " + numbered(1665, "n", ",") + ") FROM t":                              pgerror.TooManyColumns,
+		"ALTER TABLE t ADD g int GENERATED ALWAYS AS (greatest(" + numbered(20_000, "n", ",") + ")) STORED": pgerror.ProgramLimitExceeded,
+		"SELECT n FROM t WINDOW " + numbered(1001, "w# AS ()", ","):                                         pgerror.ProgramLimitExceeded,
+		"SELECT greatest(" + numbered(1001, "sum(n) OVER (ORDER BY n + #)", ",") + ") FROM t":               pgerror.ProgramLimitExceeded,
+	} {
+		if err := c.query(t.Context(), sql); sqlState(err) != code {
+			t.Errorf("%.40s: %v, want %s", sql, err, code)
+		}
+	}
+}
