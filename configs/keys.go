@@ -44,7 +44,7 @@ var keys = []key{
 		"a whole number from 0 to the number of partitions",
 		func(c *Config, raw any) error { return setInt(&c.Groups, raw, 0, maxPartitions) },
 		func(c *Config) string { return strconv.Itoa(c.Groups) }},
-	{"debug-listen", "", "address that serves profiles of the process (net/http/pprof); empty for none", "host:port, or empty",
+	{"debug-listen", "", "address that serves profiles of the process (net/http/pprof), which takes memory; empty for none", "host:port, or empty",
 		func(c *Config, raw any) error { return setOptionalAddress(&c.DebugListen, raw) },
 		func(c *Config) string { return strconv.Quote(c.DebugListen) }},
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -181,8 +182,12 @@ const garbagePercent = 200
 const programBytes = 64 << 20
 
 // limitHeap has the garbage collector work seldom, and harder near limits.memory. GOGC and a smaller GOMEMLIMIT
-// stand.
+// stand. Allocations are profiled only where profiles are served: the runtime never forgets a stack that it has seen, and
+// clients can make any number of different ones.
 func limitHeap(cfg *configs.Config) {
+	if cfg.DebugListen == "" {
+		runtime.MemProfileRate = 0
+	}
 	limit := server.MemoryLimit(cfg)
 	limit = max(limit-server.StoreBytes(cfg)-programBytes, limit/2)
 	if limit < debug.SetMemoryLimit(-1) {
