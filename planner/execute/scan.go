@@ -33,6 +33,7 @@ type stream struct {
 	chunk   *command.Chunk
 	at      int
 	size    int64            // of chunk
+	large   memory.Hold      // by a large chunk that waits in arrived; belongs to who fetches
 	told    bool             // the transaction was, by the first chunk
 	noted   *footprint.Range // what the transaction knows of it
 }
@@ -78,6 +79,8 @@ type scanRows struct {
 	merged operator.Rows // in order; nil: not begun
 	held   *memory.Hold  // the execution's
 	size   int64         // of what is held of it
+
+	fetchers *memory.Account // holds nothing: who fetches opens one beside it
 }
 
 // scan makes the stream of a read of key ranges from the given partitions.
@@ -128,6 +131,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 		if err := r.hold(ctx, int64(len(parts)*r.x.cfg.ChunkBytes)); err != nil {
 			return err
 		}
+		r.fetchers = r.held.Account.Beside()
 	}
 	r.life, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	r.slots = make(chan struct{}, r.x.cfg.Parallelism)
@@ -254,7 +258,26 @@ func (r *scanRows) get(ctx context.Context, s *stream) {
 		return
 	}
 	chunk, err := r.chunk(ctx, s)
+	if err == nil {
+		err = r.holdLarge(ctx, s, chunk)
+	}
 	s.arrived <- fetched{s, chunk, err}
+}
+
+// holdLarge takes the memory of a chunk that waits, where large rows make it more than the scan has taken for it.
+func (r *scanRows) holdLarge(ctx context.Context, s *stream, chunk *command.Chunk) error {
+	size := chunkBytes(chunk)
+	if size <= max(2*int64(r.x.cfg.ChunkBytes), memory.SmallBytes) {
+		return nil
+	}
+	s.large.Account = r.fetchers.Beside()
+	return s.large.Add(ctx, size)
+}
+
+// release gives back what holdLarge has taken.
+func (s *stream) release() {
+	s.large.Release()
+	s.large.Account.Close()
 }
 
 // chunk asks a partition for a stream's next chunk.
@@ -394,6 +417,7 @@ func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 	case got := <-from:
 		got.s.flying = false
 		r.flying--
+		got.s.release()
 		if got.err != nil {
 			return nil, got.err
 		}
@@ -545,6 +569,7 @@ func (r *scanRows) Close() {
 		r.pinned.Close()
 	}
 	for _, s := range r.streams {
+		s.release()
 		if !s.cursor.IsZero() {
 			r.x.deps.Partitions.CloseCursor(s.part, s.cursor)
 		}

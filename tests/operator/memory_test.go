@@ -91,6 +91,21 @@ func TestGreedySessions(t *testing.T) {
 	t.Errorf("%d bytes are taken when one client is left", taken)
 }
 
+// TestCursorsOverLargeValues: rows that partitions have computed ahead of a cursor take from the budget.
+func TestCursorsOverLargeValues(t *testing.T) {
+	t.Parallel()
+	const limit = 512 << 20
+	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE seed AS SELECT 'x' AS v FROM generate_series(1, 100)")
+	state, served := "", -1
+	for ; state == "" && served < 20; served++ {
+		state = run(harness.Bounded(t), harness.Connect(t, node), "BEGIN; DECLARE c CURSOR FOR SELECT repeat(v, 4000000) FROM seed; FETCH 1 FROM c")
+	}
+	if peak := node.PeakMemory(); peak > limit || served == 0 || state != "53200" {
+		t.Errorf("the process took %d MiB for %d cursors, and said %q to the next", peak>>20, served, state)
+	}
+}
+
 // run executes a query string, reads what comes and returns the SQLSTATE.
 func run(ctx context.Context, conn *pgx.Conn, sql string) string {
 	results := conn.PgConn().Exec(ctx, sql)

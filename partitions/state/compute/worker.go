@@ -20,6 +20,9 @@ const CommandWork = 1 << 31
 // expr.Env.Spend.
 const RowWork = 256
 
+// keptOut bounds the buffer for encoded rows that a worker keeps while it does nothing.
+const keptOut = 64 << 10
+
 // Worker evaluates programs. It belongs to one goroutine, and its buffers are
 // used again and again.
 type Worker struct {
@@ -71,6 +74,13 @@ func (w *Worker) Context() context.Context {
 
 // Rest gives everything back until the next row.
 func (w *Worker) Rest() {
+	clear(w.Values)
+	if cap(w.Out) > keptOut {
+		w.Out = nil
+	}
+	if cap(w.room) > maxRoom {
+		w.room = nil
+	}
 	w.made.Release()
 	w.made.Account.Close()
 }
@@ -95,7 +105,7 @@ func (w *Worker) Release() {
 	w.Env.Params, w.Env.Row, w.Env.Format, w.Env.Interrupt = nil, nil, nil, nil
 	w.Env.LimitWork(0)
 	w.room, w.Stored = nil, nil
-	if cap(w.Out) > 64<<10 {
+	if cap(w.Out) > keptOut {
 		w.Out = nil
 	}
 }
@@ -147,6 +157,15 @@ func (w *Worker) Project(list []expr.Expr) ([]byte, error) {
 		}
 		w.Values = append(w.Values, v)
 	}
+	if w.made.Bytes() > 0 { // large values were made: encoded they are there twice
+		bytes := int64(0)
+		for i := range w.Values {
+			bytes += w.Values[i].MemoryBytes()
+		}
+		if err := w.reserve(bytes); err != nil {
+			return nil, err
+		}
+	}
 	w.Out = datum.AppendTuple(w.Out[:0], w.Values)
 	return w.Out, nil
 }
@@ -159,6 +178,10 @@ const (
 
 // keep copies a row for an answer. The more there are, the more of them share a piece of memory.
 func (w *Worker) keep(row []byte) []byte {
+	if len(row) > keptOut && len(row) == len(w.Out) && &row[0] == &w.Out[0] && cap(row) <= len(row)/4*5 { // it need not be copied
+		w.Out = nil
+		return row[:len(row):len(row)]
+	}
 	if len(row) > cap(w.room)-len(w.room) {
 		size := len(row)
 		if w.room != nil {
