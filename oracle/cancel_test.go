@@ -104,6 +104,29 @@ func TestStepsAreOneMove(t *testing.T) {
 	}
 }
 
+// TestCopiesHoldUpNoAssignment holds that a node which does not know a group, and has a new row for it, is told where it lives while it is copied
+// or discarded; and that a version which it is given then is older than that of the switch.
+func TestCopiesHoldUpNoAssignment(t *testing.T) {
+	w := newWorld(t)
+	id := w.groups(1)[0]
+	step := func(f fate) { w.group.apply(&finish{move: w.group.machine.work().batches[0].move, fates: []fate{f}}) }
+	w.whole(2, 0, id)
+	step(copying)
+	w.group.apply(&raiseFloor{})
+	before := w.assign(id, 3)
+	if before.busy || before.location.Partition != 1 {
+		t.Errorf("while it is copied: %+v", before)
+	}
+	step(follows)
+	if a := w.assign(id, 3); !a.busy {
+		t.Errorf("while it may be switched: %+v", a)
+	}
+	step(switched)
+	if a := w.assign(id, 3); a.busy || a.location.Partition != 2 || a.location.Version <= before.location.Version {
+		t.Errorf("while its old rows are discarded: %+v, after %+v", a, before)
+	}
+}
+
 // TestBatchesOfSharedGroupsAreSmall holds that a batch has fewer groups the more tables share them.
 func TestBatchesOfSharedGroupsAreSmall(t *testing.T) {
 	const tables = 32

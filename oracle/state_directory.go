@@ -92,7 +92,7 @@ func (t *tx) assignOne(c *assign, item *catalog.Assignment, isNew bool, next fun
 		stands = t.entry(item.ID)
 	}
 	switch {
-	case placing == fenced, !stands.IsZero() && t.busyIn(item.ID) != nil:
+	case placing == fenced, !stands.IsZero() && t.leaves(item.ID):
 		return assigned{location: stands, busy: true}
 	case !stands.IsZero() && stands.Version < t.Floor:
 		r := t.residence(item.ID)
@@ -107,6 +107,13 @@ func (t *tx) assignOne(c *assign, item *catalog.Assignment, isNew bool, next fun
 		return assigned{barred: true}
 	}
 	return assigned{location: t.firstLocation(c, item, next())}
+}
+
+// leaves reports whether an id may leave its location with the batch that is under way. A group that is only copied, or discarded,
+// does not: the batch that switches it is made later, and has a newer version than any that is given now.
+func (t *tx) leaves(id object.ID) bool {
+	b := t.busyIn(id)
+	return b != nil && b.step == moveStep
 }
 
 // firstLocation gives an id its first location.
