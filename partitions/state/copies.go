@@ -225,13 +225,15 @@ func (x *entry) removeHidden(c *stored.Copy, room *room) error {
 	return nil
 }
 
-// dropCopies forgets what copies have of a table that was dropped, and those of groups that no table has any more.
+// dropCopies forgets what copies have of a table that was dropped, those of groups that no table has any more, and hidden ones
+// that have no table left: their source may have forgotten them, so that no Discard comes.
 func (x *entry) dropCopies(t object.TableID) {
 	if len(x.m.copies) > 0 {
 		x.batch.DeleteRange(stored.TableRange(stored.PrefixRewritten, t))
 	}
+	exists := func(t object.TableID) bool { return x.m.live.Tables[t] != nil }
 	for group, c := range x.m.copies { // the order does not matter
-		if x.m.live.Members[group.Table()] == nil {
+		if x.m.live.Members[group.Table()] == nil || c.Hidden && !slices.ContainsFunc(c.Tables, exists) {
 			x.dropCopy(c)
 		}
 	}

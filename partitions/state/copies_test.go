@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
+	"github.com/ssmr/ssmr/partitions/state/reads"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
@@ -332,6 +333,81 @@ func TestCopiesGoWithTheirTables(t *testing.T) {
 				t.Errorf("%q is left", key)
 			}
 		}
+	}
+}
+
+// TestCopiesGoWithTheirRows holds that a destination forgets a copy whose tables were replaced, and that the group can come all the same.
+func TestCopiesGoWithTheirRows(t *testing.T) {
+	a, b, last := copied(t)
+	for _, f := range []*fixture{a, b} {
+		f.do(&command.DropTable{Table: groupTable})
+	}
+	b.expect("copies", fmt.Sprint(len(b.m.copies)), "0")
+	a.createMember(groupSibling, 7, 1, 10)
+	b.do(last.Arrival(a.do(last).(*command.Departed)))
+	b.expect("rows", fmt.Sprint(b.ofGroup(groupSibling, 7)), "1")
+}
+
+// TestHiddenRowsAreInNoRange holds that what means key ranges in the log does not meet a copy, and that it is not measured.
+func TestHiddenRowsAreInNoRange(t *testing.T) {
+	_, b, _ := copied(t)
+	all := func() *command.Write {
+		return &command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable)}
+	}
+	b.expect("a write", outcome(b.write(all())), "0")
+	vote := b.do(&command.Prepare{Transaction: tx(1), Participants: two, Part: command.Part{
+		Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+		Ranges: []command.Range{{Table: groupTable, Spans: wholeTable(groupTable)}}, Writes: []*command.Write{all()},
+	}}).(*command.Vote)
+	if !vote.Yes() || vote.Results[0].Affected != 0 {
+		t.Errorf("a transaction that has found no rows, and deletes all: %s", voteText(vote))
+	}
+	room := 1000
+	if size, _, err := b.m.GroupSize(context.Background(), groupID(t, 7), &room); err != nil || size.Objects != 0 {
+		t.Errorf("its size: %+v, %v", size, err)
+	}
+}
+
+// TestCopiesShareEntries holds that commands in the entry of an arrival see the rows exactly from the switch on, and that a state which was pinned
+// before stays as it was.
+func TestCopiesShareEntries(t *testing.T) {
+	a, b, last := copied(t)
+	deletion := func(n int, version object.LocationVersion) *command.Command {
+		return b.command(&command.Write{Kind: command.Delete, Table: groupTable, Schema: schemaVersion,
+			Targets: []command.Target{{ID: memberID(t, groupTable, 7, n), Version: version}}})
+	}
+	a.createMember(groupTable, 7, 1, 10)
+	step := departure(t, 25, 2, 7)
+	step.CopyOnly = true
+	o := b.entry(b.command(step.Arrival(a.do(step).(*command.Departed))), deletion(1, 0))
+	if got := outcome(o[1].(*command.Result)); !strings.HasPrefix(got, "elsewhere") {
+		t.Errorf("behind a step: %s", got)
+	}
+	a.do(deletion(6, 10).Body)
+	before := []*reads.Pinned{must(a.m.Pin()), must(b.m.Pin())}
+	defer before[0].Close()
+	defer before[1].Close()
+	o = b.entry(deletion(4, 0), deletion(6, 0), b.command(last.Arrival(a.do(last).(*command.Departed))), deletion(4, last.Move))
+	b.expect("behind the switch", fmt.Sprint(outcome(o[3].(*command.Result)), " ", b.ofGroup(groupTable, 7)), "1 99")
+	for i, p := range before {
+		q := must(p.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), Limit: -1, Program: projectAll()}))
+		defer q.Close()
+		b.expect("pinned rows", fmt.Sprint(len(must(q.Next(context.Background())).Rows)), []string{"100", "0"}[i])
+	}
+}
+
+// TestSwitchDuringARead holds that a read without a snapshot goes by what is hidden when it looks.
+func TestSwitchDuringARead(t *testing.T) {
+	a, _, last := copied(t)
+	q := a.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Limit: -1, Program: projectAll(),
+		Targets: []command.Target{{ID: memberID(t, groupTable, 7, 4), Version: 10}}})
+	defer q.Close()
+	if err := q.Pin(); err != nil {
+		t.Fatal(err)
+	}
+	a.do(last)
+	if got := chunkOutcome(t, must(q.Next(context.Background()))); !strings.HasPrefix(got, "elsewhere") {
+		t.Errorf("a row that has left: %s", got)
 	}
 }
 

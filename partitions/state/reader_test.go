@@ -220,7 +220,10 @@ func TestValidate(t *testing.T) {
 // readTracked gives the chunk of a tracked read.
 func (f *fixture) readTracked(r *command.Read) *command.Chunk {
 	f.t.Helper()
-	r.Table, r.Schema, r.View.Track = staticTable, schemaVersion, true
+	r.Schema, r.View.Track = schemaVersion, true
+	if r.Table == 0 {
+		r.Table = staticTable
+	}
 	if r.Limit == 0 {
 		r.Limit = -1
 	}
