@@ -42,6 +42,7 @@ type readSet struct {
 	ended   chan struct{}       // closed when there are none
 	age     uint64              // of its latch
 	latched chan struct{}       // closed when the latch is given up; nil: there is none
+	forMove bool                // the latch is for a Depart; see holdWriters
 }
 
 // read makes a read set. What changes it and has no outcome yet counts as let in since.
@@ -179,6 +180,10 @@ func (s *readSet) giveUpLatch() {
 // and given up meanwhile. A transaction of several groups waits for a moment only: who has latched
 // may be waiting for somebody who waits for what it has locked elsewhere.
 func (a *admission) pass(ctx context.Context, age uint64, commands []jointCommand) error {
+	if s := a.heldFor(commands); s != nil {
+		age = s.age
+		defer s.giveUpLatch() // the caller puts the Depart into the queue before it gives up mu
+	}
 	var late <-chan time.Time
 	for {
 		latched := a.latchedFor(age, commands)

@@ -121,6 +121,30 @@ func TestLatch(t *testing.T) {
 	}
 }
 
+// Writers of a group whose copy lags are let in behind its switch, also those with a latch of their own; steps that only copy change nothing.
+func TestWritersAreHeldUntilTheSwitch(t *testing.T) {
+	a, g := new(admission), new(queueGroup)
+	spans := []command.Span{{Start: idOf(10), End: idOf(20)}}
+	defer a.holdWriters(1, spans).close()
+	later := a.read(1, nil, spans)
+	later.latch()
+	over, cancel := context.WithCancel(testContext(t))
+	cancel()
+	enter(t, a, g, 1, updateOf(5))
+	enter(t, a, g, 1, &command.Depart{To: 2, Spans: spans, CopyOnly: true})
+	enter(t, a, g, 1, &command.Depart{To: 2, Spans: []command.Span{{Start: idOf(30), End: idOf(40)}}})
+	if _, _, err := a.enterEvaluated(over, g, []jointCommand{{partition: 1, body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
+		t.Fatalf("a writer was let in: %v", err)
+	}
+	if _, err := a.enter(over, g, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
+		t.Fatalf("the switch was kept out: %v", err)
+	}
+	later.close()
+	if _, err := a.enter(over, g, 1, nil, updateOf(15), 0); err != nil {
+		t.Fatalf("a writer was kept out behind the switch: %v", err)
+	}
+}
+
 // The numbers of commands stay right while the list of those without an outcome is moved.
 func TestAdmissionKeepsOpenCommands(t *testing.T) {
 	a, g := new(admission), new(queueGroup)

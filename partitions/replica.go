@@ -53,6 +53,7 @@ type replica struct {
 	sightingsMu sync.Mutex
 	sightings   map[object.TransactionID]*sighting // guarded by sightingsMu; see recover.go
 
+	holds    atomic.Bool // writers of a group are held, or were lately; see lagging.go
 	parked   atomic.Int64
 	answered atomic.Uint64
 	refused  atomic.Uint64

@@ -95,9 +95,13 @@ func (s *Service) StateMachine(id object.MachineID) (replication.StateMachine, e
 
 func (s *Service) newReplica(p object.PartitionID) *replica {
 	r := &replica{id: p, cfg: &s.cfg, waited: &s.queued, sightings: make(map[object.TransactionID]*sighting)}
-	r.machine = state.New(p, s.cfg.State, state.Events{Arrived: r.arrived.fire, Panicked: func(cause any, stack []byte) {
-		s.cfg.Logger.Error("computing a statement panicked", "partition", p, "panic", cause, "stack", string(stack))
-	}})
+	r.machine = state.New(p, s.cfg.State, state.Events{
+		Arrived: r.arrived.fire,
+		Lagging: func(spans []command.Span) { go s.lagging(p, spans) },
+		Panicked: func(cause any, stack []byte) {
+			s.cfg.Logger.Error("computing a statement panicked", "partition", p, "panic", cause, "stack", string(stack))
+		},
+	})
 	return r
 }
 

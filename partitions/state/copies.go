@@ -69,9 +69,11 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 	}
 	c.Move, answer.Members = b.Move, appendMembers(answer.Members, rows)
 	if d.Copy = command.Copying; c.Upto == stored.LastID {
+		copied := len(answer.Members)
 		if d.Copy, err = x.copyRewritten(c.Group, room, answer); err != nil {
 			return d, err
 		}
+		x.noteProgress(c, d.Copy, answer.Members[copied:])
 	}
 	if d.Copy != command.CaughtUp || b.CopyOnly {
 		x.keepCopy(c)
@@ -82,6 +84,24 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 	x.hiddenChanged()
 	x.touchTables(c)
 	return command.Departure{Gone: true, Copy: command.Switched}, x.leave(b, c.Group, x.m.live.GroupSpans(c.Group))
+}
+
+// lateSteps is how many steps that catch up may make no progress before a copy lags. The oracle's pauses are short by then.
+const lateSteps = 64
+
+// noteProgress tells of a copy that lags. Steps begin with the first row that was rewritten: they make progress while they end at a later one
+// than any before.
+func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []command.Arrival) {
+	switch last := len(copied) - 1; {
+	case state == command.CaughtUp:
+		c.Reached = stored.LastID
+	case last >= 0 && copied[last].ID > c.Reached:
+		c.Reached, c.Late = copied[last].ID, 0
+	default:
+		if c.Late++; c.Late >= lateSteps && x.m.events.Lagging != nil {
+			x.m.events.Lagging(x.m.live.GroupSpans(c.Group))
+		}
+	}
 }
 
 // errNoRoom ends a scan.

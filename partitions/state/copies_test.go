@@ -311,6 +311,36 @@ func TestOnlyTheSwitchWaits(t *testing.T) {
 	b.expect("rows", fmt.Sprint(b.ofGroup(groupTable, 7)), "99")
 }
 
+// TestCopiesThatLagAreTold holds that a copy lags whose steps get no further, and not one that has much to catch up with.
+func TestCopiesThatLagAreTold(t *testing.T) {
+	a, _ := grouped(t, false)
+	told, move := 0, object.LocationVersion(20)
+	a.m.events.Lagging = func([]command.Span) { told++ }
+	create := func(from, to int) {
+		for n := from; n < to; n++ {
+			a.createMember(groupTable, 7, n, 10)
+		}
+	}
+	step := func() command.CopyState {
+		move++
+		b := departure(t, move, 2, 7)
+		b.Rows, b.CopyOnly = 1, move > 21
+		return a.do(b).(*command.Departed).Objects[0].Copy
+	}
+	create(500, 502)
+	step()
+	create(0, 2*lateSteps)
+	for range 2 * lateSteps {
+		step()
+	}
+	a.expect("while it gets on", fmt.Sprint(told, step() == command.CaughtUp), "0 true")
+	for n := range lateSteps {
+		create(600+2*n, 602+2*n)
+		step()
+	}
+	a.expect("beside writers who are faster", fmt.Sprint(told), "1")
+}
+
 // TestHiddenRowsAreNoDuplicates holds that a load is sent on where it meets a row of a copy.
 func TestHiddenRowsAreNoDuplicates(t *testing.T) {
 	_, b, _ := copied(t)

@@ -25,6 +25,8 @@ type Events struct {
 	// Arrived is called when objects, tables or slots have come that parked commands
 	// may wait for, once they can be read.
 	Arrived func()
+	// Lagging is called after each step of a copy that does not catch up with the writers of its group, whose rows are in spans.
+	Lagging func(spans []command.Span)
 	// Panicked is called when what a statement computes has panicked, which ends the statement.
 	Panicked func(cause any, stack []byte)
 }

@@ -22,6 +22,9 @@ type Copy struct {
 	// Of one that is hidden: the tables that may have rows, ascending, and the move by which it has left, if it has lived here.
 	Tables []object.TableID
 	Left   object.LocationVersion
+	// Not stored, and no part of the state: the last row that was copied again, and the steps since one has come as far.
+	Reached object.ID
+	Late    int
 }
 
 // LastID is behind the ids of all objects.
