@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -16,12 +17,16 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 		return errStatementExists(p.Name)
 	}
 	st := &statement{name: p.Name, text: p.Text, sql: true}
+	types := bind.New(ctx, bind.Config{Catalog: s.catalog(), Path: s.now.path.schemas})
 	for _, n := range p.Types {
-		t, err := typeOf(n)
+		t, domain, err := types.TypeOrDomain(n)
 		if err != nil {
 			return err
 		}
-		st.declared = append(st.declared, t.WithMod(-1)) // PostgreSQL, too, reads char(3) as bpchar here
+		if domain == nil {
+			t = t.WithMod(-1) // PostgreSQL, too, reads char(3) as bpchar here
+		}
+		st.declared = append(st.declared, t)
 	}
 	// Positions in the tree count from the PREPARE; a plan of the bare text would
 	// count from there.
@@ -33,19 +38,6 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 	}
 	st.tree = nil // parsed from its own text when it is planned anew
 	return s.keep(ctx, st, source)
-}
-
-// typeOf finds the type that a name means.
-func typeOf(n ast.TypeName) (datum.Type, error) {
-	name := n.Name
-	if len(n.Bounds) > 0 {
-		name += "[]"
-	}
-	t, err := datum.ByName(name, n.Mods)
-	if e := pgerror.As(err); e != nil {
-		e.At(n.Position())
-	}
-	return t, err
 }
 
 // prepared returns the statement that an EXECUTE names, and its parameters.
@@ -128,7 +120,14 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 	}
 	query := &ast.Select{}
 	for i, a := range args {
-		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: nameOf(types[i])}})
+		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // of a domain, whose modifier says what it means
+			value, err := datum.ParseText(text.Text, types[i], s.now.format)
+			if err != nil {
+				return nil, bind.At(err, a)
+			}
+			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: datum.TextOf(value, types[i], s.now.format)}
+		}
+		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: nameOf(s.catalog(), types[i])}})
 	}
 	p, err := bind.Statement(ctx, query, bind.Config{
 		Catalog: s.catalog(), Path: s.now.path.schemas, Policies: s.backend.deps.Policies,
@@ -150,11 +149,15 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 }
 
 // nameOf is the name of a type in a tree.
-func nameOf(t datum.Type) ast.TypeName {
+func nameOf(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
+	name := ast.TypeName{Name: t.Name()}
 	if elem, ok := t.Elem(); ok {
-		return ast.TypeName{Name: elem.Name(), Bounds: []int32{-1}}
+		name = ast.TypeName{Name: elem.Name(), Bounds: []int32{-1}}
 	}
-	return ast.TypeName{Name: t.Name()}
+	if d := snap.Type(t); d != nil {
+		name.Schema, name.Name = snap.SchemaName(d.Schema), d.Name
+	}
+	return name
 }
 
 // deallocate is DEALLOCATE.

@@ -174,7 +174,7 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 
 // described takes over what a plan says of the statement.
 func (st *statement) described(p *plan.Plan) {
-	st.about = session.Statement{Params: p.Params, Columns: p.Columns}
+	st.about = session.Statement{Params: p.Inputs, Columns: p.Columns}
 	st.declared = p.Params
 }
 

@@ -11,6 +11,7 @@ import (
 type ParamTypes struct {
 	types  []datum.Type
 	places []datum.Type // that have decided, with their modifiers; zero where none has
+	domain []int        // the parameters whose places are of domains
 }
 
 // NewParamTypes starts with the types that the client declared (datum.Unknown or
@@ -48,6 +49,27 @@ func (p *ParamTypes) Places() []datum.Type {
 		}
 	}
 	return out
+}
+
+// Inputs returns the types that values are read as: those of Types, and with its modifier the type below a domain.
+func (p *ParamTypes) Inputs() []datum.Type {
+	if len(p.domain) == 0 {
+		return p.types
+	}
+	out := append([]datum.Type(nil), p.types...)
+	for _, i := range p.domain {
+		if p.places[i].OID != 0 {
+			out[i] = p.places[i]
+		}
+	}
+	return out
+}
+
+// WantDomain is called before x is converted to a domain. A parameter of unknown type is of that domain then.
+func WantDomain(x Expr) {
+	if e, ok := x.(*Param); ok && e.types != nil && e.types.types[e.Index] == datum.Unknown {
+		e.types.domain = append(e.types.domain, e.Index)
+	}
 }
 
 // Finish fails with 42P18 if a parameter's type is still unknown.

@@ -328,7 +328,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 		}
 		encode(prog)
 	}
-	p.Params, p.Places = b.params.Types(), b.params.Places()
+	p.Params, p.Places, p.Inputs = b.params.Types(), b.params.Places(), b.params.Inputs()
 	p.Tables, p.Needs, p.Schemas, p.Passed, p.Definitions = b.tables, b.needs, b.schemas, b.Passed, b.definitions
 	p.Hidden, p.GrownBytes = b.hidden, b.grown/2 // the rest is garbage
 	if b.optimizer.Joins {

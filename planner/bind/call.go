@@ -177,6 +177,9 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if domain != nil {
+		expr.WantDomain(x)
+	}
 	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
 	}

@@ -365,6 +365,9 @@ func assign(x expr.Expr, c *catalog.Column, n ast.Node) (expr.Expr, error) {
 			c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).
 			WithHint("You will need to rewrite or cast the expression.").At(start(n))
 	}
+	if c.Domain != nil {
+		expr.WantDomain(x)
+	}
 	out, err := expr.Coerce(x, c.Type, expr.Assignment)
 	if e := pgerror.As(err); e != nil && x.Type() == datum.Unknown && !misfit(e) {
 		e.At(n.Position())

@@ -22,6 +22,8 @@ type Plan struct {
 	Params []datum.Type
 	// Places are the types of the places that these stand in: as Params, with modifiers.
 	Places []datum.Type
+	// Inputs are the types that their values are read as: as Params, with the modifiers of domains.
+	Inputs []datum.Type
 	// Hidden are parameters that follow the client's. The coordinator evaluates
 	// them once for each execution.
 	Hidden []Hidden

@@ -63,3 +63,16 @@ SELECT * FROM customer ORDER BY id;
 DROP TABLE customer;
 DROP DOMAIN code, price, paint;
 DROP TYPE colour;
+-- A parameter of a domain is read with the domain's modifier.
+create domain days as interval day;
+create domain code3 as varchar(3);
+create type shade as enum ('dark', 'light');
+create table stays (id int primary key, length days, code code3);
+prepare stay as insert into stays values ($1, $2, $3) returning *;
+execute stay(1, '30', 'ab');
+execute stay(2, interval '2 days 3 hours', 'a' || 'b');
+prepare cast_days as select $1::days;
+execute cast_days('30');
+prepare declared(days, shade, shade[]) as select $1, $2, $3;
+execute declared('30', 'dark', '{light}');
+deallocate all;
