@@ -235,7 +235,7 @@ func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error
 	} else {
 		st.snap = snap
 	}
-	if !st.deferred && !sameResult(st.about.Columns, p.Columns) {
+	if !st.deferred && !st.simple && !sameResult(st.about.Columns, p.Columns) {
 		return nil, errResultChanged()
 	}
 	if err := s.reweigh(ctx, st, p); err != nil {

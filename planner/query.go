@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/expr"
@@ -109,6 +110,7 @@ func (s *Session) query(ctx context.Context, st *statement, sink session.Sink) (
 	if len(st.about.Params) > 0 {
 		return session.Completion{}, shift(s.refuseParams(ctx, st), st.offset)
 	}
+	st.simple = true
 	r := &running{s: s, st: st}
 	defer r.close()
 	done, err := s.answer(ctx, r, sink)
@@ -125,12 +127,13 @@ func (s *Session) answer(ctx context.Context, r *running, sink session.Sink) (se
 		return session.Completion{}, err
 	}
 	if r.columns != nil {
-		if r.plan != nil && constant(r.plan) {
-			if err := r.peek(ctx); err != nil {
-				return session.Completion{}, err
+		var failed error
+		if r.plan != nil && (len(r.plan.Tables) > 0 || constant(r.plan)) { // until then it may be planned anew, with other columns
+			if failed = r.peek(ctx); failed != nil && constant(r.plan) {
+				return session.Completion{}, failed
 			}
 		}
-		if err := sink.Columns(r.columns); err != nil {
+		if err := cmp.Or(sink.Columns(r.columns), failed); err != nil {
 			return session.Completion{}, err
 		}
 	}

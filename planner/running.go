@@ -272,7 +272,7 @@ func (r *running) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.start(ctx); err != nil {
 			return nil, false, err
 		}
-		if !sameResult(columns, r.columns) {
+		if !r.st.simple && !sameResult(columns, r.columns) {
 			return nil, false, pgerror.New(pgerror.SerializationFailure, "a table was changed while its rows were read").
 				WithDetail("The statement changed nothing.").WithHint("Try again.")
 		}

@@ -29,6 +29,7 @@ type statement struct {
 	declared []datum.Type // of parameters; what was inferred, once that is known
 	settings planSettings
 	deferred bool // bound when it is executed
+	simple   bool // of a simple query: its result is described when the first row is there
 	about    session.Statement
 	sql      bool        // by PREPARE
 	whole    string      // the PREPARE, or DECLARE, that text stands in; empty: text is all

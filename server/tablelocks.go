@@ -18,10 +18,13 @@ const (
 )
 
 func (n *Node) serveTableLocks() {
-	n.transport.Handle(methodClaimTables, func(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	n.transport.Handle(methodClaimTables, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 		var claim tablelocks.Claim
 		if err := json.Unmarshal(req, &claim); err != nil {
 			return nil, err
+		}
+		if len(claim.Tables) == 0 {
+			_ = n.cache.Refresh(ctx) // who has waited for the tables finds them changed; else its COMMIT fails
 		}
 		return json.Marshal(n.executor.ClaimTables(claim))
 	})

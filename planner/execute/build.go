@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -126,11 +127,9 @@ func (e *Execution) buildOnce(ctx context.Context, wanted *catalog.Change, t *ca
 	if failure != nil && (e.tx != nil || errors.Is(failure, ErrReplan)) {
 		return failure
 	}
-	if failure == nil {
-		var release func()
-		if release, failure = e.exclusive(ctx, []*catalog.Table{t}); failure == nil {
-			defer release()
-		}
+	release, err := e.exclusive(ctx, []*catalog.Table{t}) // also to take it back, as far as it may wait
+	if failure = cmp.Or(failure, err); err == nil {
+		defer release()
 	}
 	change := catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: built(t, own, failure == nil)}
 	if failure != nil { // nor is a column NOT NULL that was not before
@@ -139,7 +138,7 @@ func (e *Execution) buildOnce(ctx context.Context, wanted *catalog.Change, t *ca
 			change.Table.Columns[i].NotNull = false
 		}
 	}
-	_, err := e.schema().AlterTable(context.WithoutCancel(ctx), change)
+	_, err = e.schema().AlterTable(context.WithoutCancel(ctx), change)
 	if err = e.changed(ctx, err); failure == nil || errors.Is(err, ErrReplan) {
 		return err
 	}

@@ -96,8 +96,25 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 	return t.checkDeferred(ctx, false)
 }
 
-// checkDeferred checks deferred constraints: all of them, or those that are not deferred any more.
+// checkDeferred checks deferred constraints: all of them, or those that are not deferred any more. The table at the other end of a
+// foreign key may have been changed until then.
 func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
+	for round := 1; ; round++ {
+		table, err := t.checkDeferredOnce(ctx, all)
+		if !errors.Is(err, ErrReplan) {
+			return err
+		}
+		if round == t.x.cfg.MaxRounds {
+			return t.fail(errTableChanged(table.Name))
+		}
+		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
+			return t.x.unasked(ctx, err)
+		}
+	}
+}
+
+// checkDeferredOnce returns an error with the table whose constraint it is about.
+func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog.Table, error) {
 	for _, id := range slices.Sorted(maps.Keys(t.deferred)) {
 		d := t.deferred[id]
 		table, x, k := t.constraint(id, d.table)
@@ -110,18 +127,15 @@ func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 		case x != nil || k != nil:
 			continue
 		}
-		if errors.Is(err, ErrReplan) {
-			return t.fail(errTableChanged(table.Name))
-		}
 		if err != nil {
-			return err
+			return table, err
 		}
 		for key := range d.keys {
 			t.deferredBytes -= key.size()
 		}
 		delete(t.deferred, id)
 	}
-	return nil
+	return nil, nil
 }
 
 // constraint finds a deferred constraint by its number; neither x nor k where it is gone.

@@ -62,6 +62,9 @@ func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalo
 	if p == nil || err != nil {
 		return err
 	}
+	if err := e.tx.reach(ctx, p.table); err != nil {
+		return err
+	}
 	ids := make([]object.ID, len(changes))
 	wanted := make([]object.ID, 0, len(changes))
 	for i, c := range changes {
@@ -214,6 +217,9 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	sub.env.Params = slices.Concat(lost.old, lost.new)
 	sub.depth++
 	child, columns := r.Table, r.Key.Columns
+	if err := e.tx.reach(ctx, child); err != nil {
+		return err
+	}
 	terms := make([]expr.Expr, len(columns))
 	for i, c := range columns {
 		var err error

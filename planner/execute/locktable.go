@@ -107,6 +107,7 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 			release()
 			return nil, err
 		}
+		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
 		return release, nil
 	}
 	claims := e.x.Begin(TransactionOptions{})
@@ -160,6 +161,46 @@ func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID { retu
 
 // TableLocks lists the tables that are claimed, and who uses them.
 func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.uses.List(node) }
+
+// use notes that the transaction uses tables, and waits where others are about to change them. The error is ErrReplan where one
+// has been changed since the plan was made: a node hears of that before the table is given back.
+func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
+	if err := t.x.uses.Use(ctx, t.owner(), tables); err != nil {
+		return err
+	}
+	snap := t.Catalog()
+	for _, table := range tables {
+		if now := snap.Tables[table.ID]; (now == nil || now.Version > table.Version) && t.own(table.ID) == nil {
+			return ErrReplan
+		}
+	}
+	return nil
+}
+
+// reach is use of the table at the other end of a foreign key. No plan names it, so another transaction may have it for itself. t may be nil.
+func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
+	if t == nil || t.single {
+		return nil
+	}
+	ctx, stop := lockTime(ctx, t.lockTime)
+	defer stop()
+	for n := 1; ; n++ {
+		if err := t.use(ctx, table); err != nil || !table.Fenced {
+			return err
+		}
+		if n%8 == 0 {
+			if err := t.Await(ctx, table.Holder); err != nil {
+				return err
+			}
+		}
+		if err := sleep(ctx, min(time.Duration(n)*2*time.Millisecond, longestPause)); err != nil {
+			return err
+		}
+		if err := t.x.deps.Catalog.Refresh(ctx); err != nil {
+			return t.x.unasked(ctx, err)
+		}
+	}
+}
 
 // unused waits until no other transaction uses tables, and keeps others from it until release is called.
 func (t *Transaction) unused(ctx context.Context, tables []object.TableID) (release func(), err error) {

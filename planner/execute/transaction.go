@@ -240,7 +240,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	}
 	ctx, stop := lockTime(ctx, t.lockTime)
 	defer stop()
-	return t.x.uses.Use(ctx, t.owner(), p.Tables)
+	return t.use(ctx, p.Tables...)
 }
 
 // fail ends a transaction that cannot go on. Its locks stay until it is rolled back.

@@ -73,6 +73,20 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardC
 			}
 		}
 	}
+	u.note(by, tables)
+	return nil
+}
+
+// Note is Use that does not wait. It is for a transaction that has locked all rows of the tables: who claims
+// them waits for these locks, so it must never wait for the claim.
+func (u *Locks) Note(by object.TransactionID, tables []*catalog.Table) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.note(by, tables)
+}
+
+func (u *Locks) note(by object.TransactionID, tables []*catalog.Table) {
+	used := u.users[by]
 	if used == nil {
 		used = make(map[object.TableID]struct{}, len(tables))
 		if u.users == nil {
@@ -83,7 +97,6 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardC
 	for _, t := range tables {
 		used[t.ID] = struct{}{}
 	}
-	return nil
 }
 
 // Leave is called when a transaction has ended.
