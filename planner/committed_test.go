@@ -2,8 +2,11 @@ package planner
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -83,4 +86,62 @@ func TestLockedRowsAreDrawnOnce(t *testing.T) {
 	if got := strings.Count(rows, "drawn"); got < 800 || got > 1200 {
 		t.Errorf("%d of 2000 rows", got)
 	}
+}
+
+// TestReadCommittedIsNotStarved has another session add a row before each step of a statement.
+func TestReadCommittedIsNotStarved(t *testing.T) {
+	for _, statement := range []string{
+		"UPDATE job SET n = 1",
+		"UPDATE job SET code = -id",
+		"DELETE FROM job WHERE n = 0",
+		"SELECT FROM job FOR UPDATE",
+		"SELECT FROM job ORDER BY id DESC LIMIT 1 FOR UPDATE",
+		"WITH u AS (UPDATE job SET n = 1 RETURNING id) SELECT count(*) FROM u",
+		"INSERT INTO queue SELECT -count(*), true FROM job",
+		"UPDATE queue SET open = (SELECT sum(n) > 0 FROM job)",
+	} {
+		for _, form := range []string{"%s", "BEGIN; SELECT FROM queue FOR SHARE; %s; COMMIT"} {
+			j := newJobs(t, "READ COMMITTED")
+			x, y := j.connect(), j.connect()
+			x.do(t, "ALTER TABLE job ADD code int UNIQUE; SET default_transaction_isolation = 'read committed'")
+			y.do(t, "SET lock_timeout = '10ms'")
+			var busy sync.Mutex
+			last := 6 // guarded by busy
+			j.world.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "lookup" || !busy.TryLock() { // there is one for each row
+					return nil
+				}
+				defer busy.Unlock()
+				if last++; last > 500 {
+					return errors.New("it does not end")
+				}
+				_ = y.query(context.Background(), fmt.Sprintf("INSERT INTO job VALUES (%d, 0, 0)", last)) // unless the table is locked
+				return nil
+			})
+			if err := x.query(context.Background(), fmt.Sprintf(form, statement)); err != nil {
+				t.Errorf(form+": %v", statement, err)
+			}
+			j.world.SetHook(nil)
+		}
+	}
+}
+
+// TestReadCommittedLocksAllThatItWrites: also beyond the number of rows that other transactions lock.
+func TestReadCommittedLocksAllThatItWrites(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x := j.started()
+	x.do(t, "INSERT INTO queue SELECT generate_series(2, 65537); UPDATE job SET n = 1 WHERE id = 1; DELETE FROM job WHERE queue = 0")
+	if got := j.locked("job"); got != "<1><2><4><6>" {
+		t.Errorf("%q are locked", got)
+	}
+}
+
+// TestLockOfMovedRowIsGivenBack: a transaction that has locked a row before and after it moved, and gives that up, has lost nothing.
+func TestLockOfMovedRowIsGivenBack(t *testing.T) {
+	j := newJobs(t, "READ COMMITTED")
+	x, y := j.started(), j.connect()
+	y.do(t, "MOVE job WHERE id = 1 TO PARTITION 1")
+	x.do(t, "SAVEPOINT s; SELECT FROM job WHERE id = 1 FOR UPDATE")
+	y.do(t, "MOVE job WHERE id = 1 TO PARTITION 2")
+	x.do(t, "SELECT FROM job WHERE id = 1 FOR UPDATE; ROLLBACK TO s; COMMIT")
 }

@@ -159,6 +159,9 @@ func (r *running) startOnce(ctx context.Context) error {
 			return err
 		}
 	}
+	if readsCommitted(s.tx.isolation) && p.ReadsAndWrites() {
+		s.join() // alone it would be serializable, and others could starve it
+	}
 	x, joined, err := s.execute(ctx, p, params, settings)
 	s.audit(r.st, p, err)
 	if r.joined = joined; r.joined {

@@ -73,7 +73,8 @@ func (s *Session) enter(kind block) {
 func (s *Session) join() *execute.Transaction {
 	if s.tx.work == nil {
 		s.tx.work = s.backend.deps.Executor.Begin(execute.TransactionOptions{
-			ReadOnly: s.tx.readOnly, ReadCommitted: readsCommitted(s.tx.isolation), Memory: s.start.Memory, Actor: s.actor,
+			ReadOnly: s.tx.readOnly, ReadCommitted: readsCommitted(s.tx.isolation), Replay: s.tx.replaying,
+			Memory: s.start.Memory, Actor: s.actor,
 		})
 		s.nameTransaction()
 	}

@@ -28,6 +28,13 @@ type evaluation struct {
 	held  memory.Hold // for what partitions have answered; the transaction keeps it later
 }
 
+// maxSearches is how often a statement searches again for rows that have come while it locked the others. Then READ COMMITTED
+// leaves out those that come later, as PostgreSQL does from the start.
+const maxSearches = 2
+
+// errMoreRows says that each search for what is to be written finds rows that are not locked yet. Nothing was written.
+var errMoreRows = errors.New("execute: more rows come while the others are locked")
+
 // compute has partitions compute what the statement would do, and keeps that in the
 // transaction: nothing takes effect before it commits.
 func (w *writing) compute(ctx context.Context) error {
@@ -51,6 +58,11 @@ func (w *writing) compute(ctx context.Context) error {
 			if again, err = w.lockFound(ctx, answers); err != nil {
 				return err
 			}
+			if again && w.round >= maxSearches {
+				if err := w.endSearches(ctx, groups); err != nil {
+					return err
+				}
+			}
 		}
 		if err == nil && !again {
 			if err := w.adopt(ctx, groups, answers); err != nil {
@@ -65,6 +77,17 @@ func (w *writing) compute(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// endSearches keeps others from starving a search. A statement that is a transaction of its own locks its ranges, as a command would.
+func (w *writing) endSearches(ctx context.Context, groups []group) error {
+	switch {
+	case w.yields:
+		return errMoreRows
+	case w.tx.single:
+		return w.tx.lockRanges(ctx, partsOf(groups), w.spans, w.cmd.Kind.WriteLock())
+	}
+	return nil
 }
 
 // giveBack gives up what an UPDATE or DELETE has locked, since there were so many locks, and then
@@ -158,7 +181,7 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 			return nil, err
 		}
 	}
-	if w.spans == nil && !w.tx.locks.full(len(w.items)) {
+	if w.spans == nil && !w.tx.locksNoMore(len(w.items)) {
 		mode := w.cmd.Kind.WriteLock()
 		if len(groups) == 1 {
 			return w.evaluateLocking(ctx, groups[0], requests[0], mode)
@@ -219,7 +242,7 @@ func (w *writing) lockFound(ctx context.Context, answers []computed) (again bool
 			}
 		}
 	}
-	if len(missing) == 0 || w.tx.locks.full(len(missing)) {
+	if len(missing) == 0 || w.tx.locksNoMore(len(missing)) {
 		return false, nil
 	}
 	_, err = w.tx.lockIDs(ctx, w.f, w.table, missing, mode, command.LockWaits)

@@ -154,7 +154,7 @@ func (in *insertion) prepareCreate(ctx context.Context) error {
 // hear of them.
 func (in *insertion) known() bool {
 	return in.tx != nil && !in.tx.opts.ReadOnly && in.n.NewKeys() && in.table.Placement.Static && !in.table.Grouped() &&
-		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.locks.full(len(in.items))
+		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.locksNoMore(len(in.items))
 }
 
 // createNew adds such rows to the transaction. It locks them as any others, since somebody may have locked the table.

@@ -25,10 +25,9 @@ const runOfEntries = 2 << 20
 
 // loading is an INSERT whose rows go to disk when they become many, to be loads of its transaction.
 type loading struct {
-	in      *insertion
-	c       *constraints // nil: none
-	indexes []*entries
-	// loads has that of the rows, and then one for each of indexes; nil: all rows are in memory so far.
+	in *insertion
+	c  *constraints // nil: none
+	// loads has that of the rows, and then one for each global index; nil: all rows are in memory so far.
 	loads []*load
 	rows  []spilled.Row // room for those that are written next
 	held  memory.Hold   // for in.made
@@ -83,7 +82,8 @@ func (l *loading) begin() error {
 			if err != nil {
 				return err
 			}
-			l.indexes, l.loads = append(l.indexes, n), append(l.loads, e.tx.loads.begin(e.settings.Disk, t, n.of))
+			one := e.tx.loads.begin(e.settings.Disk, t, n.of)
+			one.index, l.loads = n, append(l.loads, one)
 		}
 	}
 	return nil
@@ -100,8 +100,8 @@ func (l *loading) spill(ctx context.Context) error {
 	if err := l.spillRows(ctx); err != nil {
 		return err
 	}
-	for i, n := range l.indexes {
-		if err := l.spillEntries(ctx, n, l.loads[1+i]); err != nil {
+	for _, one := range l.loads[1:] {
+		if err := l.spillEntries(ctx, one.index, one); err != nil {
 			return err
 		}
 	}
@@ -261,15 +261,7 @@ func (l *loading) check(ctx context.Context, i int) error {
 
 // duplicate is the error about a row of load number i whose key another one has.
 func (l *loading) duplicate(i int, row *spilled.Row) error {
-	t := l.loads[i].of
-	values := make([]datum.Datum, len(t.Columns))
-	if err := datum.DecodeRow(row.Row, values, nil, nil); err != nil {
-		return err
-	}
-	if i > 0 {
-		return l.indexes[i-1].duplicate(values)
-	}
-	return command.DuplicateKey(t, values, l.in.e.env.Format)
+	return l.loads[i].duplicate(row.Row, l.in.e.env.Format)
 }
 
 // occupied reports whether there may be objects in the range of a load.

@@ -7,7 +7,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/execute/spilled"
@@ -18,8 +20,21 @@ import (
 type load struct {
 	table      object.TableID
 	of         *catalog.Table // of the objects: table, or the entries of one of its indexes
+	index      *entries       // that index; nil for rows
 	rows       *spilled.Rows
 	savepoints int // that it lies behind
+}
+
+// duplicate is the error about one of its objects whose key another one has.
+func (l *load) duplicate(row []byte, f *datum.Format) error {
+	values := make([]datum.Datum, len(l.of.Columns))
+	if err := datum.DecodeRow(row, values, nil, nil); err != nil {
+		return err
+	}
+	if l.index != nil {
+		return l.index.duplicate(values)
+	}
+	return command.DuplicateKey(l.of, values, f)
 }
 
 // loads are those of a transaction.
@@ -192,7 +207,7 @@ func (t *Transaction) lockLoads(ctx context.Context) error {
 	if err := t.lockRanges(ctx, parts, t.loads.spans(), command.Create.WriteLock()); err != nil {
 		return err
 	}
-	return t.held.Set(ctx, t.bytes()+batchBytes)
+	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
 // addLoads adds the loads to what is committed: all partitions take part. Where they cannot be staged for
@@ -267,12 +282,31 @@ func (t *Transaction) stage(ctx context.Context, objects []*footprint.Object, st
 		for i, v := range votes {
 			if v.Yes() {
 				p.tables[0].leaveOut(shares[i].Partition)
+			} else if v.Refusal == nil && v.Conflict != nil {
+				if n := slices.IndexFunc(p.tables[0].objects, func(o *footprint.Object) bool { return o.ID == v.Conflict.ID }); n >= 0 {
+					return t.keyTaken(p.tables[0].objects[n])
+				}
 			}
 		}
 		if _, err := p.take(ctx, shares, votes); err != nil {
 			return err
 		}
 	}
+}
+
+// keyTaken is the error about an object of a load that another transaction has created meanwhile. All that this one has
+// read was found unchanged before.
+func (t *Transaction) keyTaken(o *footprint.Object) error {
+	one := t.loads.list[slices.IndexFunc(t.loads.list, func(one *load) bool { return one.of.ID == o.ID.Table() })]
+	table := t.print.Table(one.table)
+	err := one.duplicate(o.Row, nil)
+	if failed := pgerror.As(err); failed != nil {
+		failed.Schema = t.Catalog().SchemaName(table.Schema)
+		if !mayRead(t.opts.Actor, table, shownColumns(table, failed)) {
+			failed.Detail = ""
+		}
+	}
+	return err
 }
 
 // leaveOut removes the objects of a partition.

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -11,9 +12,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxLocks bounds the objects that a transaction locks. What it writes beyond that is only
-// checked at COMMIT.
-const maxLocks = 1 << 16
+// maxLocks bounds the objects that a transaction locks to write them. What it writes beyond that is only checked at COMMIT, unless it
+// must not fail there (see locksNoMore). Each lock beyond it takes lockBytes from the session's memory.
+const (
+	maxLocks  = 1 << 16
+	lockBytes = 256
+)
 
 // rowLocks is what a transaction has locked, in the memory of the partitions' leaders.
 type rowLocks struct {
@@ -62,10 +66,14 @@ func (t *Transaction) unlockBut(since int, keep func(object.ID) bool) {
 	l.order = kept
 	for p, ids := range byPartition {
 		t.x.deps.Partitions.UnlockObjects(p, l.owner, ids)
-		if !l.hasIn(p) {
-			delete(l.grants, p) // the next is another one
-		}
+		l.dropGrant(l.grants[p])
 	}
+}
+
+// dropGrant forgets a grant for the partitions in which nothing is locked any more: the next may be another one. An object
+// may have been locked in several of them, since it has moved.
+func (l *rowLocks) dropGrant(grant command.LockGrant) {
+	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool { return g == grant && !l.hasIn(p) })
 }
 
 func (l *rowLocks) hasIn(p object.PartitionID) bool {
@@ -196,8 +204,13 @@ func (l *rowLocks) has(id object.ID, mode command.RowLock) bool {
 	return held != 0 && held.And(mode) == held
 }
 
-// full reports whether so many more objects are too many to be locked.
-func (l *rowLocks) full(count int) bool { return len(l.objects)+count > maxLocks }
+// locksNoMore reports whether so many more objects are written without locks.
+func (t *Transaction) locksNoMore(count int) bool {
+	return len(t.locks.objects)+count > maxLocks && !t.opts.ReadCommitted && !t.opts.Replay
+}
+
+// bytes is about what the locks beyond maxLocks take, here and in the leaders.
+func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-maxLocks)) }
 
 // lockGroups locks items where they are believed to live, before they are read from a snapshot:
 // partition by partition, ascending. skipped are those that others have locked, where wait is

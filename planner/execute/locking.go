@@ -401,7 +401,7 @@ func (r *lockingRows) candidate(row []datum.Datum) (lockCandidate, error) {
 }
 
 // confirm searches key ranges and locks what it finds, until all that it finds is
-// locked already.
+// locked already; READ COMMITTED no more than maxSearches times.
 func (r *lockingRows) confirm(ctx context.Context) error {
 	wait := waiter{patience: r.e.x.cfg.Patience, rand: r.e.x.cfg.Rand}
 	for round := 0; ; round++ {
@@ -411,6 +411,10 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 		missing, err := r.confirmOnce(ctx)
 		if err != nil || missing == nil {
 			return err
+		}
+		if r.tx.opts.ReadCommitted && round >= maxSearches {
+			r.forget()
+			return r.search(ctx)
 		}
 		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
 			err = r.tx.lockInOrder(ctx, r.e.facts, r.s.Table, missing, lock.Mode)
@@ -427,6 +431,12 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 	}
 }
 
+// forget drops the rows that were kept.
+func (r *lockingRows) forget() {
+	r.kept.Rows, r.ids = nil, nil
+	r.memory.Release()
+}
+
 // confirmOnce searches once. Without missing ids, its rows are the result.
 func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err error) {
 	input, scan, err := r.open(r.read.Program, r.first)
@@ -434,8 +444,7 @@ func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err
 		return nil, err
 	}
 	defer input.Close()
-	r.kept.Rows, r.ids = nil, nil
-	r.memory.Release()
+	r.forget()
 	for r.needed() != 0 {
 		row, ok, err := input.Next(ctx)
 		if err != nil {

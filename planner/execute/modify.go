@@ -3,6 +3,7 @@ package execute
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -20,7 +21,18 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 	if err != nil {
 		return err
 	}
+	if err = e.modifyObjects(ctx, m, objects); !errors.Is(err, errMoreRows) {
+		return err
+	}
+	if objects, err = e.matchInSnapshot(ctx, m, objects); err != nil {
+		return err
+	}
+	return e.modifyObjects(ctx, m, objects)
+}
+
+func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
 	w := &writing{spans: objects.Spans}
+	w.yields = e.tx != nil && e.tx.opts.ReadCommitted && e.depth == 0 // a foreign key must reach all rows
 	w.prepare(e, m.Table, m.Kind, &m.Program, objects.IDs)
 	w.updates.matter = m.Kind == command.Update && e.x.replaces(m.Table, m.Program.Set)
 	if e.tx == nil && returnsKeys(m, &objects, w.updates.matter) {
@@ -59,7 +71,7 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 }
 
 // matchInSnapshot names those of some objects that a statement of READ COMMITTED finds in the snapshot that its
-// subqueries read. Its filter judges them again under their locks.
+// subqueries read; without one, in the newest state. Its filter judges them again under their locks.
 func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.Objects) (found plan.Objects, err error) {
 	if o = e.inSnapshot(m.Table, o); len(o.Spans) == 0 {
 		return found, nil

@@ -27,6 +27,8 @@ type TransactionOptions struct {
 	// ReadCommitted has each statement read the newest state at one instant. Nothing that is
 	// read is checked later.
 	ReadCommitted bool
+	// Replay says that it is executed again after a conflict: it locks all that it writes.
+	Replay bool
 	// MaxBytes bounds what the transaction keeps on this node: what it has written,
 	// and what it has read (beyond it: 54000). 0 means Config.TransactionBytes.
 	MaxBytes int64
@@ -255,9 +257,9 @@ func (t *Transaction) fail(err error) error {
 }
 
 // conflict fails the transaction for something that has changed. Under READ COMMITTED that is
-// only what it writes, and has locked, or a key of a load, which is not locked before COMMIT.
+// only what it writes, and has locked.
 func (t *Transaction) conflict(c *command.Conflict) error {
-	if t.opts.ReadCommitted && !t.loaded(c.Table) {
+	if t.opts.ReadCommitted {
 		return t.LocksLost()
 	}
 	table := t.print.Table(c.Table)
@@ -277,7 +279,7 @@ func (t *Transaction) keep(ctx context.Context) error {
 	if err := t.full(); err != nil {
 		return err
 	}
-	return t.held.Set(ctx, t.bytes())
+	return t.held.Set(ctx, t.bytes()+t.locks.bytes())
 }
 
 // bytes is about what the transaction keeps.

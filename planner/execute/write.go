@@ -22,6 +22,8 @@ type writing struct {
 	lockTime time.Duration      // that it may wait for locks
 	// bars says of a delete that nobody else may create what is not there before the transaction ends.
 	bars bool
+	// yields says that it ends with errMoreRows where it cannot lock all that is in spans.
+	yields bool
 
 	placer placer // of objects that are created and live nowhere; nil: their home is where the key says
 	// pinned are ids that were given a location only so that the statement sees at

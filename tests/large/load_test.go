@@ -152,7 +152,11 @@ func TestLoadInTransaction(t *testing.T) {
 	l.does("BEGIN", "")
 	l.loads("t", 0, 8000, "", "")
 	other.does("INSERT INTO t VALUES (7999, 'first')", "")
-	l.does("COMMIT", "40001")
+	l.does("COMMIT", "(id)=(7999) already exists")
+	l.does("BEGIN ISOLATION LEVEL READ COMMITTED", "")
+	l.loads("t", 0, 7999, "", "")
+	other.does("UPDATE t SET name = 'name 5'", "")
+	l.does("COMMIT", "(name)=(name 5) already exists")
 	other.finds("SELECT count(*) FROM t", 1)
 	other.does("INSERT INTO t VALUES (1, 'name 1')", "")
 }
