@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/memory"
@@ -181,6 +182,9 @@ func TestLockedJoinIsSerializable(t *testing.T) {
 		{openJobs + "FOR UPDATE OF j", "INSERT INTO job VALUES (8, 0, 0)", ""},
 		{openJobs + "FOR UPDATE OF j", "UPDATE job SET queue = 0 WHERE id = 1", ""},
 		{openJobs + "LIMIT 1 FOR UPDATE OF j SKIP LOCKED", "UPDATE queue SET open = false", ""},
+		{"SELECT id FROM job WHERE queue = 0 ORDER BY n, id LIMIT 1 FOR UPDATE", "INSERT INTO job VALUES (8, 0, -1)", ""},
+		{"SELECT id FROM job WHERE queue = 0 ORDER BY n, id FOR UPDATE", "INSERT INTO job VALUES (8, 0, -1)", ""},
+		{"SELECT id FROM job WHERE id IN (2, 8) ORDER BY id DESC FOR UPDATE", "INSERT INTO job VALUES (8, 0, -1)", ""},
 		{notes, "INSERT INTO note VALUES (2, 2)", ""},
 		{"SELECT n FROM job WHERE id = 1", "UPDATE job SET n = 1 WHERE id = 1", openJobs + "FOR UPDATE OF j; "},
 	} {
@@ -283,6 +287,9 @@ func TestRowsAreLockedInOrder(t *testing.T) {
 			{"SELECT FROM job ORDER BY id FOR UPDATE", "<1><2><3>", "4, 5, 6"},
 			{"SELECT FROM job ORDER BY id DESC FOR UPDATE", "<3><4><5><6>", "1, 2"},
 			{"SELECT FROM job WHERE id IN (1, 2, 3, 4, 5) ORDER BY id FOR UPDATE", "<1><2><3>", "4, 5"},
+			{"SELECT FROM job WHERE id IN (1, 2, 3, 4, 5) ORDER BY id DESC FOR UPDATE", "<3><4><5>", "1, 2"},
+			{"SELECT FROM job WHERE id IN (1, 2, 3, 4, 5) ORDER BY queue, id FOR UPDATE", "<1><2><3><4>", "5"},
+			{"SELECT FROM job ORDER BY -id FOR UPDATE", "<3><4><5><6>", "1, 2"},
 			{"SELECT FROM job ORDER BY -id LIMIT 5 FOR UPDATE", "<3><4><5><6>", "1, 2"},
 			{joined + "j.id FOR UPDATE OF j", "<1><2><3>", "4, 5, 6"},
 			{joined + "q.id, j.id FOR UPDATE OF j", "<1><2><3><4><6>", "5"},
@@ -324,4 +331,33 @@ func TestMergeIsExecutedAgain(t *testing.T) {
 		met = steps.Load() >= before
 		j.want(x, "COMMIT; SELECT '<' || n % 10 || '>' FROM job WHERE id <= 1 ORDER BY id", "<0><1>")
 	}
+}
+
+// TestJoinIsStartedOverInOrder: a statement that finds an earlier row when it is started over does not wait for it with the later ones.
+func TestJoinIsStartedOverInOrder(t *testing.T) {
+	withJobs(t, func(j *jobs) {
+		x, y := j.started(), j.connect()
+		var changed atomic.Bool
+		met := make(chan struct{})
+		j.world.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "lock" && changed.CompareAndSwap(false, true) {
+				y.do(j, "UPDATE job SET queue = 0, n = 1 WHERE id IN (1, 2); COMMIT; BEGIN; SELECT FROM job WHERE id = 1 FOR UPDATE")
+				close(met)
+			}
+			return nil
+		})
+		var waiting sync.WaitGroup
+		waiting.Go(func() {
+			j.want(x, strings.Replace(openJobs, "j.id", "j.id + n", 1)+"ORDER BY j.id FOR UPDATE OF j", "<2><3><4><6>")
+		})
+		<-met
+		for !slices.ContainsFunc(j.world.Held(), func(h locks.Held) bool { return h.Waiting }) && !j.Failed() {
+			time.Sleep(time.Millisecond)
+		}
+		if got := j.locked("job"); got != "<1>" {
+			j.Errorf("%q are locked while it waits for the first", got)
+		}
+		y.do(j, "ROLLBACK")
+		waiting.Wait()
+	})
 }

@@ -28,6 +28,8 @@ type rowLocks struct {
 	savepoints []int
 	// forNext are so many of the last ones that a statement which is started over has kept; fromLast is that for its next start.
 	forNext, fromLast int
+	// kept are those from the last start that the present one has not asked for yet.
+	kept map[object.ID]bool
 	// ranges are the partitions in which it has locked ranges. They stay locked until it ends.
 	ranges map[object.PartitionID]bool
 	// grants name the locks of each partition. relies says that the client has asked for some
@@ -64,6 +66,25 @@ func (t *Transaction) unlockBut(since int, keep func(object.ID) bool) {
 		}
 	}
 	l.order = kept
+	t.unlockIn(byPartition)
+}
+
+// unlockKept gives up locks that a statement has kept from its last start. They stay in the order, whose places others remember.
+func (t *Transaction) unlockKept(ids map[object.ID]bool) {
+	l := &t.locks
+	byPartition := make(map[object.PartitionID][]object.ID)
+	for id := range ids {
+		if held, ok := l.objects[id]; ok {
+			byPartition[held.in] = append(byPartition[held.in], id)
+			delete(l.objects, id)
+		}
+	}
+	l.kept = nil
+	t.unlockIn(byPartition)
+}
+
+func (t *Transaction) unlockIn(byPartition map[object.PartitionID][]object.ID) {
+	l := &t.locks
 	for p, ids := range byPartition {
 		t.x.deps.Partitions.UnlockObjects(p, l.owner, ids)
 		l.dropGrant(l.grants[p])
@@ -95,6 +116,7 @@ func (l *rowLocks) note(id object.ID, mode command.RowLock, in object.PartitionI
 		l.order = append(l.order, id)
 	}
 	l.objects[id] = heldLock{mode.And(held.mode), in}
+	delete(l.kept, id)
 }
 
 // lockRequest asks for locks on what a call names.
@@ -265,6 +287,7 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 // applications avoid deadlocks. What is free is locked many at a time.
 func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, mode command.RowLock) error {
 	const afterWaiting = 64 // are tried next, so that not all are given up again and again
+	all, kept := ids, maps.Clone(t.locks.kept)
 	for most := len(ids); len(ids) > 0; {
 		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
 		skipped, err := t.lockIDs(ctx, f, table, tried, mode, command.LockSkips)
@@ -279,6 +302,13 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
 		before := idSet(tried[:first])
 		t.unlockBut(since, func(id object.ID) bool { return before[id] })
+		if kept != nil { // the rows may be others than at the last start
+			for _, id := range all[:len(all)-len(ids)+first] {
+				delete(kept, id)
+			}
+			t.unlockKept(kept)
+			kept = nil
+		}
 		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], mode, command.LockWaits); err != nil {
 			return err
 		}

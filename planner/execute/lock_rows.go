@@ -30,6 +30,10 @@ func (e *Execution) locksLater(skips bool) bool {
 func (e *Execution) beginLocking(ctx context.Context) error {
 	t, mark := e.tx, e.tx.print.Mark()
 	since, again := len(t.locks.order)-t.locks.fromLast, false
+	if t.locks.fromLast > 0 {
+		t.locks.kept = idSet(t.locks.order[since:])
+		defer func() { t.locks.kept = nil }()
+	}
 	err := t.wholly(func() error {
 		err := e.begin(ctx)
 		if q, ok := e.plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {

@@ -233,7 +233,7 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		others := idSet(skipped)
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
-	} else if len(ids) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
+	} else if len(ids)+len(tx.locks.kept) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
 		if err := tx.lockInOrder(ctx, e.facts, s.Table, ids, lock.Mode); err != nil {
 			return nil, err
 		}
@@ -321,6 +321,7 @@ func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[obj
 	if err != nil {
 		return 0, false, err
 	}
+	defer scan.Close()
 	defer input.Close()
 	var list []lockCandidate
 	for {
@@ -356,7 +357,7 @@ func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[obj
 }
 
 // open searches the key ranges; limit bounds the rows of each partition. The scan tells
-// the transaction what it has read only when it is adopted.
+// the transaction what it has read only when it is adopted. The caller closes both.
 func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRows, error) {
 	read := r.read
 	read.Program, read.Spans, read.Limit = program, r.objects.Spans, limit
@@ -373,8 +374,13 @@ func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRow
 	if r.s.Order == nil || order != nil {
 		return scan, scan, nil
 	}
-	return r.e.run.Sort(scan, r.s.Order, limit), scan, nil
+	return r.e.run.Sort(leftOpen{scan}, r.s.Order, limit), scan, nil
 }
+
+// leftOpen is the input of a sort, which closes that when it has read it. A scan that is closed cannot be adopted.
+type leftOpen struct{ operator.Rows }
+
+func (leftOpen) Close() {}
 
 // told returns an error of a search. Where the statement fails the client learns something
 // of the rows that were searched: they count as read then.
@@ -443,6 +449,7 @@ func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err
 	if err != nil {
 		return nil, err
 	}
+	defer scan.Close()
 	defer input.Close()
 	r.forget()
 	for r.needed() != 0 {

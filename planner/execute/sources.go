@@ -58,7 +58,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		e.touch(s.Table, &objects, Touch{Kind: TouchRead})
 	}
 	from := e.snapshotOf(s.Table)
-	if from != nil || s.Joined != nil || draft {
+	if from != nil || s.Joined != nil || draft || locks && s.Order != nil {
 		objects = e.inSnapshot(s.Table, objects)
 	}
 	first, err := s.Limit.Needed(&e.env)

@@ -219,7 +219,11 @@ func (p *pipeline) sort(order []command.Order) {
 	if len(order) == 0 || one(s) {
 		return
 	}
+	waits := s.Lock != nil && s.Lock.Wait == command.LockWaits && s.Above == nil
 	if s.Access.Keys() || s.Access.Entries != nil { // rows come as partitions answer
+		if reverse, ok := keyOrder(s, order); waits && (reverse || !ok) {
+			s.Order = order // they are locked in it; else in that of their keys
+		}
 		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
 		return
@@ -238,6 +242,9 @@ func (p *pipeline) sort(order []command.Order) {
 			p.planner.orderLookup(s, order, p.planner.wanted(s.Limit))
 		}
 	default:
+		if waits {
+			s.Order = order // they are locked in it
+		}
 		s.Limit = nil
 		p.stage = &plan.Sort{Input: p.stage, Order: order, Limit: p.bounded()}
 	}
