@@ -22,6 +22,8 @@ type lexer struct {
 	tok token
 	// behind is the end of the last token.
 	behind int
+	// tokens and digits count what was read.
+	tokens, digits int
 }
 
 func (l *lexer) wrong(why string) error {
@@ -37,6 +39,9 @@ const special = "?%$.[]{}()|&!=<>@#,*:-+/\\\" \t\n\r\f"
 // next reads a token.
 func (l *lexer) next() error {
 	l.behind = l.pos
+	if l.tokens++; l.tokens > maxTokens {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a path can have %d tokens", maxTokens)
+	}
 	for {
 		rest := strings.TrimLeft(l.src[l.pos:], " \t\n\r\f")
 		l.pos = len(l.src) - len(rest)
@@ -108,6 +113,12 @@ func (l *lexer) number() error {
 			return l.wrong("trailing junk after numeric literal")
 		}
 		n = e + digits(rest[e:])
+		if exponent, err := strconv.Atoi(rest[e:n]); err == nil && exponent <= maxDigits { // others are written as they are
+			l.digits += exponent
+		}
+	}
+	if l.digits += n; l.digits > maxDigits {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "the numbers of a path can have %d digits", maxDigits)
 	}
 	l.tok.kind, l.tok.text = 'n', rest[:n]
 	l.pos += n

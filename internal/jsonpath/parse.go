@@ -12,11 +12,11 @@ import (
 // maxDepth bounds how deep a path can be nested.
 const maxDepth = 500
 
-// maxLength bounds the bytes of a path.
-const maxLength = 1 << 20
+// Nothing interrupts who reads or writes a path. So these bound its bytes, its tokens, and the digits of its numbers together, as they are
+// written without exponents.
+const maxLength, maxTokens, maxDigits = 256 << 10, 16 << 10, 32 << 10
 
-// maxRegexes bounds the regular expressions of a path together, in bytes and instructions, and regexCost more for each:
-// nothing interrupts who reads a path.
+// maxRegexes bounds the regular expressions of a path together, in bytes and instructions, and regexCost more for each.
 const maxRegexes, regexCost = 32 << 10, 32
 
 type parser struct {

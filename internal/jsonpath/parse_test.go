@@ -3,6 +3,8 @@ package jsonpath
 import (
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // FuzzParse: no text ends the process, and what is written is read as the same.
@@ -35,5 +37,22 @@ func TestRegexesAreBounded(t *testing.T) {
 	}
 	if _, err := Parse("$" + strings.Repeat(filter, 100)); err == nil {
 		t.Error("a hundred large ones are read")
+	}
+}
+
+// TestLargePathsAreRefused holds that what would take long to read, or much memory to write, is not read.
+func TestLargePathsAreRefused(t *testing.T) {
+	for _, text := range []string{
+		"$" + strings.Repeat("+1", maxTokens),
+		"$[" + strings.Repeat("1e10000,", 100) + "1]",
+		"$[" + strings.Repeat("1e-20000,", 100) + "1]",
+		strings.Repeat("9", 100_000),
+	} {
+		if _, err := Parse(text); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
+			t.Errorf("%.20s...: %v", text, err)
+		}
+	}
+	if _, err := Parse("$ ? (@ == 1e1000" + strings.Repeat(" || @ == 123456", 2000) + ")"); err != nil {
+		t.Error(err)
 	}
 }
