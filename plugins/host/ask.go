@@ -32,6 +32,9 @@ type conversations struct {
 // place asks where new objects are to live. Its errors are those of a call, also where ctx
 // ends.
 func (c *conversations) place(ctx context.Context, q *Question) (*placementpb.PlaceResponse, error) {
+	if err := ctx.Err(); err != nil { // the answer might come before the conversation is ended
+		return nil, status.FromContextError(err).Err()
+	}
 	talk := c.take()
 	if talk == nil {
 		return c.policy.Place(ctx, q.Batch.Message(q.Options, q.Columns))
