@@ -86,7 +86,7 @@ func (r *reader) takeTurn() {
 	if time.Since(r.served) >= turns.Length {
 		r.turn = turns.Turn{}
 	}
-	r.turns.Next(&r.turn)
+	_ = r.turns.Next(&r.turn) // messages take from the budget, and are refused one by one
 	r.served = time.Now()
 }
 

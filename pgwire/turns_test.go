@@ -14,7 +14,7 @@ import (
 // TestTurns: who waits for answers never waits for a turn. What a client sends so fast that there is always more to
 // read is one computation, which takes turns.
 func TestTurns(t *testing.T) {
-	s, err := New(Config{Turns: turns.New()}, nil)
+	s, err := New(Config{Turns: turns.New(func() error { return nil })}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,15 @@ func MemoryLimit(cfg *configs.Config) int64 {
 	return cfg.Limits.Memory.Of(memory.Machine(os.DirFS("/")))
 }
 
-// StoreBytes is the part of it that the stores' caches take, outside of the Go heap.
-func StoreBytes(cfg *configs.Config) int64 {
+// HeapBytes is the part of it that is left for the Go heap.
+func HeapBytes(cfg *configs.Config) int64 {
+	const program = 64 << 20 // its code, and what the allocator of the caches loses
+	limit := MemoryLimit(cfg)
+	return max(limit-storeBytes(cfg)-program, limit/2)
+}
+
+// storeBytes is the part that the stores' caches take.
+func storeBytes(cfg *configs.Config) int64 {
 	const logCache = 8 << 20
 	return cfg.Storage.CacheBytes + logCache + 4*cfg.Storage.MemtableBytes // two of each store
 }
@@ -24,11 +31,12 @@ func StoreBytes(cfg *configs.Config) int64 {
 func (n *Node) newBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
 	const plans = 64 << 20
-	caches := StoreBytes(&n.cfg.Config) + n.cfg.Storage.CacheBytes/4*3 + n.cfg.Limits.LocationCacheBytes + plans
+	caches := storeBytes(&n.cfg.Config) + n.cfg.Storage.CacheBytes/4*3 + n.cfg.Limits.LocationCacheBytes + plans
 	bytes := (limit - caches) / 4 * 3
 	if least := limit / 4; bytes < least {
 		bytes = least
 		n.log.Warn("caches take most of limits.memory", "memory", limit, "caches", caches, "clients", bytes)
 	}
-	n.budget, n.turns = memory.New(memory.Config{Bytes: bytes}), turns.New()
+	n.budget = memory.New(memory.Config{Bytes: bytes, HeapBytes: HeapBytes(&n.cfg.Config) + limit/4})
+	n.turns = turns.New(n.budget.CheckHeap)
 }

@@ -62,7 +62,9 @@ func (e *Env) look() error {
 		}
 	}
 	if e.looked { // most evaluations end before their second look, and need no clock
-		e.Turns.Next(&e.turn)
+		if err := e.Turns.Next(&e.turn); err != nil {
+			return err
+		}
 	}
 	e.looked = true
 	e.untilLook = lookWork

@@ -14,6 +14,8 @@ import (
 type Config struct {
 	// Bytes is what all accounts may hold together. Required.
 	Bytes int64
+	// HeapBytes is what the heap of the process may hold, counted or not; see CheckHeap. Default: no bound.
+	HeapBytes int64
 	// Patience bounds how long an account waits for others to give back. Default 10 s.
 	Patience time.Duration
 }
@@ -30,6 +32,7 @@ const (
 // Budget has no bound.
 type Budget struct {
 	bytes, reserve int64
+	heapBytes      int64
 	patience       time.Duration
 	garbage        garbage
 
@@ -55,7 +58,7 @@ func New(cfg Config) *Budget {
 	if cfg.Patience == 0 {
 		cfg.Patience = defaultPatience
 	}
-	return &Budget{bytes: cfg.Bytes, reserve: cfg.Bytes / 8, patience: cfg.Patience, owned: make(map[Owner]int64)}
+	return &Budget{bytes: cfg.Bytes, reserve: cfg.Bytes / 8, heapBytes: cfg.HeapBytes, patience: cfg.Patience, owned: make(map[Owner]int64)}
 }
 
 // Bytes is the size of the budget.

@@ -9,6 +9,7 @@
 //
 // What is counted is an estimate: the budget leaves room for what is not counted and for
 // what the garbage collector has not freed yet. Where that room is used up, large accounts wait for the collector.
+// Where estimates were wrong by far, CheckHeap ends long computations before the process is ended.
 //
 // # Who gets how much
 //

@@ -6,6 +6,8 @@ import (
 	"runtime/metrics"
 	"sync"
 	"sync/atomic"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // lookBytes is how much large accounts take between two looks at the heap.
@@ -52,13 +54,33 @@ func (g *garbage) collect() <-chan struct{} {
 	return g.collected
 }
 
+// CheckHeap is for long computations, from time to time: estimates may be wrong. Where the heap is beyond Config.HeapBytes it waits for a
+// collection, and fails with 53200 if that has not helped.
+func (b *Budget) CheckHeap() error {
+	if _, used := heap(); b.heapBytes == 0 || used <= b.heapBytes {
+		return nil
+	}
+	<-b.garbage.collect()
+	if _, used := heap(); used <= b.heapBytes {
+		return nil
+	}
+	return pgerror.New(pgerror.OutOfMemory, "out of memory").
+		WithDetail("The node holds more than it may, and ends statements that compute for long.").
+		WithHint("Try again later, or raise limits.memory in the server's configuration.")
+}
+
 // heapRoom is how many bytes can be allocated within the runtime's limit.
 func heapRoom() int64 {
+	limit, used := heap()
+	return limit - used
+}
+
+// heap returns the runtime's limit, and what counts for it and is not free, in bytes.
+func heap() (limit, used int64) {
 	s := []metrics.Sample{
 		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
 	}
 	metrics.Read(s)
-	used := s[1].Value.Uint64() - s[2].Value.Uint64() - s[3].Value.Uint64()
-	return int64(s[0].Value.Uint64()) - int64(used)
+	return int64(s[0].Value.Uint64()), int64(s[1].Value.Uint64() - s[2].Value.Uint64() - s[3].Value.Uint64())
 }

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // TestLargeTakersWaitForTheCollector holds that who takes much has garbage collected first where the heap has no room for it; and that
@@ -40,5 +42,20 @@ func TestLargeTakersWaitForTheCollector(t *testing.T) {
 	debug.SetMemoryLimit(1)
 	if n := collections(SmallBytes/2, 10); n != 0 {
 		t.Errorf("small statements have waited for %d collections", n)
+	}
+}
+
+// TestCheckHeap: what nobody has counted ends long computations while it is held, and not as garbage.
+func TestCheckHeap(t *testing.T) {
+	runtime.GC()
+	_, used := heap()
+	budget := New(Config{Bytes: 1 << 30, HeapBytes: used + 32<<20})
+	held := make([]byte, 64<<20)
+	if err := pgerror.As(budget.CheckHeap()); err == nil || err.Code != pgerror.OutOfMemory {
+		t.Errorf("beyond the bound: %v", err)
+	}
+	runtime.KeepAlive(held)
+	if err := budget.CheckHeap(); err != nil {
+		t.Errorf("with garbage beyond the bound: %v", err)
 	}
 }

@@ -15,33 +15,40 @@ import (
 const Length = time.Millisecond
 
 // Turns are those of a process. They are made by New; nil has nobody wait.
-type Turns struct{ slots chan struct{} }
+type Turns struct {
+	slots chan struct{}
+	check func() error
+}
 
 // processors are those that the process has begun with. It may have more threads later.
 var processors = runtime.GOMAXPROCS(0)
 
-// New makes turns on all processors but one, and on one at least.
-func New() *Turns { return &Turns{make(chan struct{}, max(1, processors-1))} }
+// New makes turns on all processors but one, and on one at least. check is asked before each turn but a computation's first, and may end it.
+func New(check func() error) *Turns { return &Turns{make(chan struct{}, max(1, processors-1)), check} }
 
 // Turn is the last one of a computation. The zero value is that of one that begins.
 type Turn struct{ ends time.Time }
 
 // Next is called by a computation from time to time, several times in a turn. At the end of its turn
-// it waits for the next one, behind all who wait already.
-func (t *Turns) Next(turn *Turn) {
+// it waits for the next one, behind all who wait already. The error is that of New's check.
+func (t *Turns) Next(turn *Turn) error {
 	if t == nil {
-		return
+		return nil
 	}
 	now := time.Now()
 	switch {
 	case turn.ends.IsZero():
 	case now.Before(turn.ends):
-		return
+		return nil
 	default:
+		if err := t.check(); err != nil {
+			return err
+		}
 		t.slots <- struct{}{}
 		// A turn that nobody ends: its computation may be over before, or wait for something.
 		time.AfterFunc(Length, func() { <-t.slots })
 		now = time.Now()
 	}
 	turn.ends = now.Add(Length)
+	return nil
 }

@@ -1,6 +1,7 @@
 package turns
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,14 +10,14 @@ import (
 
 // TestTurns: a long computation waits until another one's turn is over, and all come to theirs.
 func TestTurns(t *testing.T) {
-	all := &Turns{make(chan struct{}, 1)}
+	all := &Turns{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{}
 	var over atomic.Bool
 	var done sync.WaitGroup
 	for range 8 {
 		done.Go(func() {
 			for range 5 {
-				all.Next(&Turn{time.Now().Add(-Length)}) // it has computed for so long
+				_ = all.Next(&Turn{time.Now().Add(-Length)}) // it has computed for so long
 				if !over.Load() {
 					t.Error("somebody has not waited")
 				}
@@ -31,12 +32,24 @@ func TestTurns(t *testing.T) {
 
 // TestShort: what is short waits for nobody.
 func TestShort(t *testing.T) {
-	all := &Turns{make(chan struct{}, 1)}
+	all := &Turns{make(chan struct{}, 1), func() error { return nil }}
 	all.slots <- struct{}{} // for ever
 	for range 100 {
 		var turn Turn
-		all.Next(&turn)
+		_ = all.Next(&turn)
 	}
 	var none *Turns
-	none.Next(&Turn{})
+	_ = none.Next(&Turn{})
+}
+
+// TestCheck: the check ends what is long, and is not asked for what is short.
+func TestCheck(t *testing.T) {
+	full := errors.New("full")
+	all := New(func() error { return full })
+	if err := all.Next(&Turn{}); err != nil {
+		t.Errorf("a first turn: %v", err)
+	}
+	if err := all.Next(&Turn{time.Now().Add(-Length)}); !errors.Is(err, full) {
+		t.Errorf("a second turn: %v", err)
+	}
 }

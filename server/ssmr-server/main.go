@@ -177,10 +177,6 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 // for each few transactions would take a tenth of their time.
 const garbagePercent = 200
 
-// programBytes is what the process holds beside the heap and the stores' caches: its code, and what the allocator of
-// the caches loses.
-const programBytes = 64 << 20
-
 // limitHeap has the garbage collector work seldom, and harder near limits.memory. GOGC and a smaller GOMEMLIMIT
 // stand. Allocations are profiled only where profiles are served: the runtime never forgets a stack that it has seen, and
 // clients can make any number of different ones.
@@ -188,9 +184,7 @@ func limitHeap(cfg *configs.Config) {
 	if cfg.DebugListen == "" {
 		runtime.MemProfileRate = 0
 	}
-	limit := server.MemoryLimit(cfg)
-	limit = max(limit-server.StoreBytes(cfg)-programBytes, limit/2)
-	if limit < debug.SetMemoryLimit(-1) {
+	if limit := server.HeapBytes(cfg); limit < debug.SetMemoryLimit(-1) {
 		debug.SetMemoryLimit(limit)
 	}
 	if os.Getenv("GOGC") == "" {
