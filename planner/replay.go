@@ -201,9 +201,16 @@ var rowSeed = maphash.MakeSeed()
 
 // sumUp adds a row to what the client was told.
 func (r *running) sumUp(row []datum.Datum) {
-	r.encoded = datum.AppendRow(r.encoded[:0], row)
-	if r.sorted {
-		r.sum *= 1099511628211
+	const prime, piece = 1099511628211, 64 << 10
+	sum := uint64(0)
+	r.encoded = r.encoded[:0]
+	for i := range row {
+		if r.encoded = datum.AppendDatum(r.encoded, row[i]); len(r.encoded) > piece { // a row may have one large value many times
+			sum, r.encoded = (sum+maphash.Bytes(rowSeed, r.encoded))*prime, r.encoded[:0]
+		}
 	}
-	r.sum += maphash.Bytes(rowSeed, r.encoded)
+	if r.sorted {
+		r.sum *= prime
+	}
+	r.sum += sum + maphash.Bytes(rowSeed, r.encoded)
 }

@@ -200,6 +200,26 @@ func AppendTuple(dst []byte, values []Datum) []byte {
 	return dst
 }
 
+// TupleBytes is about what AppendTuple needs for the long parts of values, for who has to know before: values of a row may
+// share their memory, and their encodings do not.
+func TupleBytes(values []Datum) (n int64) {
+	for i := range values {
+		if v := &values[i]; v.x == nil {
+			n += int64(len(v.s))
+		} else {
+			n += v.extraEncoded()
+		}
+	}
+	return n
+}
+
+func (d *Datum) extraEncoded() int64 {
+	if d.kind == KindRecord {
+		return d.m
+	}
+	return int64(d.x.dec.Coeff.BitLen()/8+len(d.x.arr.Elems)) + TupleBytes(d.x.arr.Elems)
+}
+
 // AppendColumns is AppendTuple of some columns of a row; they may be as DecodeRowPart has them.
 func AppendColumns(dst []byte, row []Datum, columns []int) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(columns)))

@@ -37,22 +37,28 @@ func (f *fold) Final() (datum.Datum, error) { return f.state, nil }
 
 func (f *fold) Size() int { return 64 + int(f.state.MemoryBytes()) }
 
-func startMax(*Env, *Aggregate) Accumulator {
-	return &fold{step: func(s, v datum.Datum) (datum.Datum, error) {
-		if datum.Compare(v, s) > 0 {
-			return v.Clone(), nil
-		}
-		return s, nil
-	}}
+// extreme is max where sign is 1, and min where it is -1.
+type extreme struct {
+	fold
+	env  *Env
+	sign int
 }
 
-func startMin(*Env, *Aggregate) Accumulator {
-	return &fold{step: func(s, v datum.Datum) (datum.Datum, error) {
-		if datum.Compare(v, s) < 0 {
-			return v.Clone(), nil
-		}
-		return s, nil
-	}}
+func startMax(env *Env, _ *Aggregate) Accumulator { return &extreme{env: env, sign: 1} }
+
+func startMin(env *Env, _ *Aggregate) Accumulator { return &extreme{env: env, sign: -1} }
+
+func (x *extreme) Add(args []datum.Datum) error { return x.Merge(args) }
+
+func (x *extreme) Merge(p []datum.Datum) error {
+	if len(p) < 1 || p[0].IsNull() || !x.state.IsNull() && x.sign*datum.Compare(p[0], x.state) <= 0 {
+		return nil
+	}
+	if err := x.env.Copies(2, datum.TupleBytes(p[:1])); err != nil { // the state, and what is sent of it
+		return err
+	}
+	x.state = p[0].Clone()
+	return nil
 }
 
 func startBoolAnd(*Env, *Aggregate) Accumulator {

@@ -91,6 +91,17 @@ func (e *Env) reserve(bytes int64) error {
 	return e.Reserve(bytes)
 }
 
+// Copies is called before so many copies are made of values of so many bytes. It spends the work, and asks for the memory.
+func (e *Env) Copies(n, bytes int64) error {
+	if bytes <= smallValue {
+		return nil
+	}
+	if err := e.Spend(n * bytes); err != nil {
+		return err
+	}
+	return e.reserve(n * bytes)
+}
+
 // weight is about the size of a value, and for a long number about the time of a
 // multiplication.
 func weight(d *datum.Datum) int64 {

@@ -354,8 +354,8 @@ func (p *preparing) effects() (*command.Vote, error) {
 		}
 		switch e.Kind {
 		case command.EffectPut:
-			if len(e.Row) > writes.MaxRowBytes {
-				return &command.Vote{Err: writes.TooBig(len(e.Row))}, nil
+			if len(e.Row) > command.MaxRowBytes {
+				return &command.Vote{Err: command.RowTooBig(len(e.Row))}, nil
 			}
 			err = p.put(c, e, p.versions[i])
 		case command.EffectDelete:

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
-	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // load executes a Prepare with Loaded, all or none. Its objects are new, and ranges are locked for them: they need neither cells nor locks.
@@ -48,8 +47,8 @@ func (p *preparing) created() ([]stored.Effect, *command.Vote, error) {
 		if e.Kind != command.EffectPut || !slices.ContainsFunc(p.b.Loaded, func(s command.Span) bool { return s.Has(e.ID) }) {
 			return nil, malformedPrepare("effect of a load"), nil
 		}
-		if len(e.Row) > writes.MaxRowBytes {
-			return nil, &command.Vote{Err: writes.TooBig(len(e.Row))}, nil
+		if len(e.Row) > command.MaxRowBytes {
+			return nil, &command.Vote{Err: command.RowTooBig(len(e.Row))}, nil
 		}
 		if exists, err := x.exists(e.ID); exists || err != nil {
 			return nil, &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, err

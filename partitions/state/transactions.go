@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/locks"
 	"github.com/ssmr/ssmr/partitions/state/stored"
-	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // transactions are those that hold locks here, or are committed and not forgotten. They are derived from what is
@@ -52,7 +51,7 @@ type stagedEffect struct {
 // but time.
 const (
 	keptEffects     = 128
-	keptEffectBytes = writes.MaxRowBytes
+	keptEffectBytes = command.MaxRowBytes
 )
 
 // inlineLocks bounds the locks that are stored with the transaction itself.

@@ -75,7 +75,8 @@ func (n *Insert) Build(env *expr.Env, i int, input []datum.Datum, serial Serial)
 	if err != nil {
 		return Created{}, err
 	}
-	return Created{ID: id, Row: datum.AppendRow(nil, values), Values: values, Serial: drawn}, nil
+	row, err := command.AppendRow(nil, values)
+	return Created{ID: id, Row: row, Values: values, Serial: drawn}, err
 }
 
 // value computes the value of column c.

@@ -106,6 +106,66 @@ func TestCursorsOverLargeValues(t *testing.T) {
 	}
 }
 
+// repeating are statements that name a column v many times: in {v} as it is, in {x} as expressions that differ and have its value, and
+// in {c} as columns c0, c1 and so on, which are {n}. They read @. What they write is undone.
+var repeating = []string{
+	"SELECT {v} FROM @",
+	"SELECT 1 FROM @ GROUP BY {x}",
+	"SELECT 1 FROM @ ORDER BY {x} LIMIT 1",
+	"SELECT 1 FROM @ ORDER BY {x}",
+	"SELECT count(*) FROM (SELECT DISTINCT {x} FROM @) d",
+	"SELECT {max} FROM @",
+	"SELECT count(*) OVER (PARTITION BY {x}) FROM @",
+	"SELECT count(*) FROM (SELECT {c} FROM @ OFFSET 0) a JOIN (SELECT {c} FROM @ OFFSET 0) b USING ({n})",
+	"SELECT {x} FROM @ EXCEPT SELECT {x} FROM @",
+	"WITH w AS MATERIALIZED (SELECT {c} FROM @) SELECT count(*) FROM w a, w b WHERE a < b",
+	"SELECT 1 FROM (SELECT {c} FROM @ OFFSET 0) a, LATERAL (SELECT FROM @ WHERE v IN ({n}) OFFSET 0) b",
+	"BEGIN; CREATE TEMP TABLE copied AS SELECT {c} FROM @; ROLLBACK",
+	"BEGIN; DECLARE c SCROLL CURSOR FOR SELECT {v} FROM @; FETCH LAST FROM c; ROLLBACK",
+}
+
+// repeated writes such a statement, which names v n times.
+func repeated(sql, from string, n int) string {
+	list := func(item string) string {
+		items := make([]string, n)
+		for i := range items {
+			items[i] = strings.ReplaceAll(item, "#", fmt.Sprint(i))
+		}
+		return strings.Join(items, ", ")
+	}
+	return strings.NewReplacer("@", from, "{v}", list("v"), "{x}", list("coalesce(v, '#')"), "{c}", list("coalesce(v, '#') AS c#"), "{n}", list("c#"),
+		"{max}", list("length(max(coalesce(v, '#')))"), "{set}", list("c# = v"), "{columns}", list("c# text")).Replace(sql)
+}
+
+// TestOneValueManyTimes: a large value is not copied for each place that names it before there is memory for that, by partitions or
+// by the node; and many rows with one each go through the disk.
+func TestOneValueManyTimes(t *testing.T) {
+	t.Parallel()
+	const limit, times = 512 << 20, 300
+	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	conn := harness.Connect(t, node)
+	harness.MustExec(t, conn, repeated("CREATE TABLE large (id int PRIMARY KEY, v text); CREATE TABLE wide (id int PRIMARY KEY, v text, {columns})", "", times))
+	harness.MustExec(t, conn, "INSERT INTO large SELECT g, repeat(g::text, 3000000) FROM generate_series(1, 4) g")
+	harness.MustExec(t, conn, "INSERT INTO wide SELECT * FROM large WHERE id = 1")
+	statements := []string{repeated("DELETE FROM large RETURNING {v}", "", times), repeated("UPDATE wide SET {set} WHERE id = 1", "", times)}
+	for _, sql := range repeating {
+		statements = append(statements, repeated(sql, "large", times), repeated(sql, "(SELECT repeat(g::text, 3000000) AS v FROM generate_series(1, 4) g OFFSET 0) made", times))
+	}
+	for _, sql := range statements {
+		state := run(harness.Bounded(t), conn, sql)
+		if peak := node.PeakMemory(); peak > limit || state != "" && state != "53200" && state != "54000" {
+			t.Fatalf("%.100s: %q, and the process has taken %d MiB", sql, state, peak>>20)
+		}
+		harness.MustExec(t, conn, "ROLLBACK")
+	}
+	var sum int
+	err := conn.QueryRow(harness.Bounded(t), `SELECT sum(length(l)) FROM (SELECT lag(v) OVER (ORDER BY g DESC) AS l
+		FROM (SELECT g, repeat(g::text, 500000) AS v FROM generate_series(100, 399) g OFFSET 0) made) lagged`).Scan(&sum)
+	if peak := node.PeakMemory(); err != nil || sum != 299*1_500_000 || peak > limit {
+		t.Errorf("a window over large values: %d, %v, and the process has taken %d MiB", sum, err, peak>>20)
+	}
+}
+
 // run executes a query string, reads what comes and returns the SQLSTATE.
 func run(ctx context.Context, conn *pgx.Conn, sql string) string {
 	results := conn.PgConn().Exec(ctx, sql)

@@ -38,7 +38,7 @@ const (
 func (g *generator) script() []message {
 	g.scope, g.with, g.params, g.largest = nil, nil, false, largestSize
 	name := g.tables[0].name
-	switch g.IntN(66) {
+	switch g.IntN(67) {
 	case 0, 1:
 		return g.simple(g.declared(g.subject())...)
 	case 2, 3:
@@ -61,6 +61,9 @@ func (g *generator) script() []message {
 		return g.simple(g.chainedViews(name)...)
 	case 21, 22:
 		return []message{{sql: g.chainedQueries(), cancel: g.chance(10)}}
+	case 23:
+		from := fmt.Sprintf("(SELECT repeat(id::text, %d) AS v FROM %s %s) s", g.size(), name, pick(g, []string{"", "OFFSET 0"}))
+		return g.simple(repeated(pick(g, repeating), from, 1+g.IntN(1<<g.IntN(10))), "ROLLBACK")
 	}
 	list := []message{g.anyStatement()}
 	if g.chance(4) {

@@ -114,7 +114,9 @@ func (f *firstRows) wantsRow(row []datum.Datum, columns []int) bool {
 	return false
 }
 
-func (r sortedRow) size() int { return len(r.row) + 64*len(r.keys) + 48 }
+func (r sortedRow) size() int {
+	return len(r.row) + int(datum.TupleBytes(r.keys)) + 64*len(r.keys) + 48
+}
 
 // insert takes a row that is wanted; it keeps a copy.
 func (f *firstRows) insert(values []datum.Datum, row []byte) {
@@ -188,13 +190,16 @@ func (g *Gatherer) addToFirst() error {
 			return err
 		}
 	}
-	row, err := g.worker.Project(g.prog.Project)
+	row, err := g.worker.project(g.prog.Project)
 	if err != nil {
 		return err
 	}
 	values := g.worker.Values
 	if f.distinct == nil || exact(values) {
 		if f.wants(values) {
+			if err := g.worker.Env.Copies(3, int64(len(row))); err != nil { // the row, its keys, and that it is there
+				return err
+			}
 			f.insert(values, row)
 		}
 		if f.bytes <= g.bound {

@@ -58,8 +58,10 @@ func (g *Gatherer) Add() error {
 	if err != nil {
 		return err
 	}
-	if g.seen != nil && g.known(g.worker.Values, row) {
-		return nil
+	if g.seen != nil {
+		if err := g.worker.Env.Copies(1, int64(len(row))); err != nil || g.known(g.worker.Values, row) {
+			return err
+		}
 	}
 	g.Send(g.worker.keep(row))
 	if g.limit > 0 {
@@ -76,7 +78,7 @@ func (g *Gatherer) project() ([]byte, error) {
 	w := g.worker
 	switch {
 	case g.prog.Plain == nil:
-		return w.Project(g.prog.Project)
+		return w.project(g.prog.Project)
 	case g.prog.First && w.Stored != nil:
 		return w.Stored, nil
 	}

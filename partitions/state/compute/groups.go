@@ -17,7 +17,6 @@ type groups struct {
 	inOrder []*group
 	bytes   int    // about
 	large   []bool // aggregates whose states may become large: those of texts and their like
-	key     []byte
 	args    []datum.Datum
 }
 
@@ -66,13 +65,9 @@ func (g *groups) find(w *Worker) (*group, error) {
 	if len(g.prog.GroupBy) == 0 {
 		return g.inOrder[0], nil
 	}
-	w.Values = w.Values[:0]
-	for _, e := range g.prog.GroupBy {
-		v, err := e.Eval(&w.Env)
-		if err != nil {
-			return nil, err
-		}
-		w.Values = append(w.Values, v)
+	bytes, err := w.Evaluate(g.prog.GroupBy)
+	if err != nil {
+		return nil, err
 	}
 	if len(w.Values) == 1 && w.Values[0].Kind() == datum.KindInt {
 		n := g.byInt[w.Values[0].Int()]
@@ -82,11 +77,17 @@ func (g *groups) find(w *Worker) (*group, error) {
 		}
 		return n, nil
 	}
-	g.key = datum.AppendTuple(g.key[:0], w.Values)
-	n := g.byKey[string(g.key)]
+	key, err := w.Encode(bytes)
+	if err != nil {
+		return nil, err
+	}
+	n := g.byKey[string(key)]
 	if n == nil {
-		n = g.add(w.Values, len(g.key))
-		g.byKey[string(g.key)] = n
+		if err := w.Env.Copies(3, bytes); err != nil { // the values, their place in byKey, and what is sent
+			return nil, err
+		}
+		n = g.add(w.Values, len(key))
+		g.byKey[string(key)] = n
 	}
 	return n, nil
 }

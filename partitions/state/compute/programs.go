@@ -149,18 +149,19 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	return p, nil
 }
 
-// plainColumns are the columns of the table that Project consists of; nil where a read computes more of rows than these.
+// plainColumns are the columns of the table that Project consists of; nil where a read computes more of rows than these, or sends one twice:
+// then the answer may be larger than the row by far.
 func (p *Program) plainColumns() []int {
 	if p.aggregated || p.Distinct || len(p.Joins) > 0 { // joined rows are not the table's
 		return nil
 	}
-	columns := make([]int, len(p.Project))
+	columns, sent := make([]int, len(p.Project)), make(map[int]bool)
 	for i, e := range p.Project {
 		c, plain := e.(*expr.Column)
-		if !plain {
+		if !plain || sent[c.Index] {
 			return nil
 		}
-		columns[i] = c.Index
+		columns[i], sent[c.Index] = c.Index, true
 	}
 	return columns
 }

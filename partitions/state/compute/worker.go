@@ -2,6 +2,7 @@ package compute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -74,10 +75,7 @@ func (w *Worker) Context() context.Context {
 
 // Rest gives everything back until the next row.
 func (w *Worker) Rest() {
-	clear(w.Values)
-	if cap(w.Out) > keptOut {
-		w.Out = nil
-	}
+	w.shrink()
 	if cap(w.room) > maxRoom {
 		w.room = nil
 	}
@@ -101,10 +99,15 @@ func (w *Worker) Release() {
 	clear(w.Row)
 	clear(w.Double)
 	clear(w.both)
-	clear(w.Values[:cap(w.Values)])
+	w.shrink()
 	w.Env.Params, w.Env.Row, w.Env.Format, w.Env.Interrupt = nil, nil, nil, nil
 	w.Env.LimitWork(0)
 	w.room, w.Stored = nil, nil
+}
+
+// shrink lets go of the last row.
+func (w *Worker) shrink() {
+	clear(w.Values[:cap(w.Values)])
 	if cap(w.Out) > keptOut {
 		w.Out = nil
 	}
@@ -146,28 +149,35 @@ func (w *Worker) Holds(cond expr.Expr) (bool, error) {
 	return ok, err
 }
 
-// Project evaluates expressions over Env.Row and returns the encoded row, which is valid
-// until the worker is used again.
-func (w *Worker) Project(list []expr.Expr) ([]byte, error) {
+// Evaluate evaluates expressions over Env.Row into Values, and returns about what these take where they are encoded.
+func (w *Worker) Evaluate(list []expr.Expr) (bytes int64, err error) {
 	w.Values = w.Values[:0]
 	for _, e := range list {
 		v, err := e.Eval(&w.Env)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
 		w.Values = append(w.Values, v)
 	}
-	if w.made.Bytes() > 0 { // large values were made: encoded they are there twice
-		bytes := int64(0)
-		for i := range w.Values {
-			bytes += w.Values[i].MemoryBytes()
-		}
-		if err := w.reserve(bytes); err != nil {
-			return nil, err
-		}
+	return datum.TupleBytes(w.Values), nil
+}
+
+// Encode encodes Values, of which Evaluate has told the bytes. The row is valid until the worker is used again.
+func (w *Worker) Encode(bytes int64) ([]byte, error) {
+	if err := w.Env.Copies(1, bytes); err != nil {
+		return nil, err
 	}
-	w.Out = datum.AppendTuple(w.Out[:0], w.Values)
+	w.Out = datum.AppendTuple(slices.Grow(w.Out[:0], int(bytes)+8*len(w.Values)), w.Values)
 	return w.Out, nil
+}
+
+// project is Evaluate and Encode.
+func (w *Worker) project(list []expr.Expr) ([]byte, error) {
+	bytes, err := w.Evaluate(list)
+	if err != nil {
+		return nil, err
+	}
+	return w.Encode(bytes)
 }
 
 // Rows of an answer share memory: the only one has its own, and more of them pieces between these.

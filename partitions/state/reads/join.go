@@ -362,7 +362,11 @@ func (t *joinedTable) keyOf(w *compute.Worker, keys []expr.Expr) (whole bool, er
 		if err != nil || v.IsNull() {
 			return false, err
 		}
+		before := len(t.key)
 		if t.key, err = datum.AppendKey(t.key, v, x.Type()); err != nil {
+			return false, err
+		}
+		if err := w.Env.Copies(2, int64(len(t.key)-before)); err != nil {
 			return false, err
 		}
 		if i < t.Keys {

@@ -1,11 +1,7 @@
 package writes
 
-import "github.com/ssmr/ssmr/internal/pgerror"
-
 // Bounds of a single Write. They are part of the meaning of logs: a change of one needs a new kind of command.
 const (
-	// MaxRowBytes bounds a row; a larger one is refused with 54000.
-	MaxRowBytes = 8 << 20
 	// A Write over spans ends, with Result.Rest, when it has changed so many
 	// objects or bytes, has looked at so many, or returns so many bytes.
 	MaxSpanChanges      = 16384
@@ -54,9 +50,4 @@ func (o *Writing) count(bytes, replaced int) {
 	if o.Spent.Beside {
 		o.Spent.KeyBytes += o.Table.KeyBytes(max(bytes, replaced))
 	}
-}
-
-// TooBig refuses a row.
-func TooBig(bytes int) *pgerror.Error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", bytes, MaxRowBytes)
 }

@@ -248,9 +248,12 @@ func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 	if large {
 		into = make([]byte, 0, len(c.Record.Row)+rowGrowth) // it is the row: another copy would cost as much
 	}
-	row := datum.AppendRow(into, w.Env.Row[:o.Table.Columns])
-	if len(row) > MaxRowBytes {
-		return TooBig(len(row))
+	row, err := command.AppendRow(into, w.Env.Row[:o.Table.Columns])
+	if err != nil {
+		return err
+	}
+	if len(row) > command.MaxRowBytes {
+		return command.RowTooBig(len(row))
 	}
 	if err := o.on.Reserve(len(row)); err != nil {
 		return err
@@ -303,7 +306,7 @@ func (o *Writing) test(of objects.Record) error {
 		return err
 	}
 	whole := make([]datum.Datum, o.Table.Columns)
-	if datum.DecodeRow(datum.AppendRow(nil, env.Row[:o.Table.Columns]), whole, nil, nil) == nil {
+	if row, big := command.AppendRow(nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRow(row, whole, nil, nil) == nil {
 		copy(env.Row, whole)
 		err = o.Table.Rules.Test(env)
 	}
@@ -312,8 +315,8 @@ func (o *Writing) test(of objects.Record) error {
 
 // keep writes an object whose row, Env.Row, has passed its checks.
 func (o *Writing) keep(c *Cell, r objects.Record) error {
-	if len(r.Row) > MaxRowBytes {
-		return TooBig(len(r.Row))
+	if len(r.Row) > command.MaxRowBytes {
+		return command.RowTooBig(len(r.Row))
 	}
 	o.count(len(r.Row), c.Record.RowBytes())
 	o.on.Put(c, r)
@@ -321,12 +324,23 @@ func (o *Writing) keep(c *Cell, r objects.Record) error {
 	return o.give()
 }
 
+func errReturned() error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING gives more than %d bytes for one partition", maxReturned)
+}
+
 // give evaluates RETURNING over Env.Row.
 func (o *Writing) give() error {
 	if len(o.Prog.Project) == 0 {
 		return nil
 	}
-	row, err := o.Worker.Project(o.Prog.Project)
+	bytes, err := o.Worker.Evaluate(o.Prog.Project)
+	if err != nil {
+		return err
+	}
+	if bytes > 2*maxReturned {
+		return errReturned()
+	}
+	row, err := o.Worker.Encode(bytes)
 	if err != nil {
 		return err
 	}
@@ -335,7 +349,7 @@ func (o *Writing) give() error {
 	}
 	o.Spent.returned += len(row)
 	if o.Spent.returned > maxReturned {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING gives more than %d bytes for one partition", maxReturned)
+		return errReturned()
 	}
 	o.Result.Rows = append(o.Result.Rows, slices.Clone(row))
 	return nil

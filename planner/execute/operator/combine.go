@@ -45,7 +45,7 @@ func (r *Runtime) openSetOperation(s *plan.SetOperation) (Rows, error) {
 	}
 	if s.Op != plan.Union {
 		e := &exceptRows{run: r, plan: s, left: left, right: right, memory: r.Memory(s.Op.String()), aside: overflow{run: r}}
-		e.known = table{env: r.Env, memory: &e.memory, keys: s.Width()}
+		e.known = table{run: r, memory: &e.memory, keys: s.Width()}
 		return e, nil
 	}
 	both := &unionRows{inputs: []Rows{left, right}}

@@ -59,7 +59,7 @@ type distinctRows struct {
 
 func (r *Runtime) distinct(input Rows, columns int, what string) Rows {
 	d := &distinctRows{run: r, input: input, memory: r.Memory(what), aside: overflow{run: r}}
-	d.seen = table{env: r.Env, memory: &d.memory, keys: columns}
+	d.seen = table{run: r, memory: &d.memory, keys: columns}
 	return d
 }
 

@@ -50,7 +50,7 @@ func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
 	} else if j.left, err = r.openLeft(s); err != nil {
 		return nil, err
 	}
-	j.right = table{env: r.Env, memory: &j.memory, keys: len(s.RightKeys)}
+	j.right = table{run: r, memory: &j.memory, keys: len(s.RightKeys)}
 	if j.room, err = r.room(s.Left.Width() + s.Right.Width()); err != nil {
 		j.left.Close()
 		return nil, err

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -17,13 +18,42 @@ func (r *Runtime) newRun() *spill.Run {
 	return r.space.Run()
 }
 
-// fanIn is how many runs are read at once: their buffers are to fit into work_mem, too.
-func (r *Runtime) fanIn() int { return int(min(max(r.WorkMem/spill.BufferBytes, 8), 256)) }
+// fanIn is how many runs are read at once: their buffers are to fit into work_mem, too, and a row of each is in memory.
+func (r *Runtime) fanIn() int {
+	const rowsBytes = 4 << 20 // of those that are not counted
+	n := min(max(r.WorkMem/spill.BufferBytes, 8), 256)
+	if r.widest > 0 {
+		n = min(n, max(rowsBytes/r.widest, 2))
+	}
+	return int(n)
+}
+
+// encode returns a row as a tuple, which is valid until the next call. For the largest one the execution holds memory until it ends:
+// for the tuple, and for two rows that are merged.
+func (r *Runtime) encode(row []datum.Datum) ([]byte, error) {
+	const copies = 3
+	if bytes := datum.TupleBytes(row); bytes > spill.BufferBytes {
+		if err := r.Env.Spend(bytes); err != nil {
+			return nil, err
+		}
+		if bytes > r.widest {
+			if err := r.Held.Add(r.Context(), copies*(bytes-r.widest)); err != nil {
+				return nil, err
+			}
+			r.widest, r.encoded = bytes, slices.Grow(r.encoded[:0], int(bytes)+8*len(row))
+		}
+	}
+	r.encoded = datum.AppendTuple(r.encoded[:0], row)
+	return r.encoded, nil
+}
 
 // write appends a row to a run.
 func (r *Runtime) write(to *spill.Run, row []datum.Datum) error {
-	r.encoded = datum.AppendTuple(r.encoded[:0], row)
-	return to.Append(r.encoded)
+	encoded, err := r.encode(row)
+	if err != nil {
+		return err
+	}
+	return to.Append(encoded)
 }
 
 // fewerRuns merges sorted runs until there are no more than most. It returns what is to be released, also with an error.

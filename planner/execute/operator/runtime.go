@@ -36,7 +36,9 @@ type Runtime struct {
 	shared     []*shared
 	working    map[int][][]datum.Datum // what WorkingTable stages read, by number
 	space      *spill.Space            // of Disk; nil until something does not fit
-	encoded    []byte                  // the last row that went there
+	encoded    []byte                  // the last row that went there, or into a hash table
+	widest     int64                   // bytes of the largest of these, if it is larger than a buffer
+	sent       int64                   // bytes that are held for parameters
 }
 
 // Sources opens the leaves of a plan that read something.
@@ -61,10 +63,21 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 	return rows, nil
 }
 
+// openSource holds what the parameters take where they are sent to partitions: they may be one large value many times.
+func (r *Runtime) openSource(s plan.Stage) (Rows, error) {
+	if more := datum.TupleBytes(r.Env.Params) - r.sent; more > spill.BufferBytes {
+		if err := r.Held.Add(r.Context(), more); err != nil {
+			return nil, err
+		}
+		r.sent += more
+	}
+	return r.Sources.OpenSource(s)
+}
+
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	switch s := s.(type) {
 	case *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated, *plan.LockRows:
-		return r.Sources.OpenSource(s)
+		return r.openSource(s)
 	case *plan.Values:
 		return &valuesRows{env: r.Env, values: r.Values, rows: s.Rows}, nil
 	case *plan.Series:

@@ -28,7 +28,7 @@ func (r *Runtime) collect(ctx context.Context, rows Rows, s *plan.Subquery) (*se
 	if s.Kind == plan.AnySubquery {
 		t.outer, t.inner = equalities(s.Test)
 	}
-	t.found = table{env: r.Env, memory: &t.memory, keys: len(t.inner)}
+	t.found = table{run: r, memory: &t.memory, keys: len(t.inner)}
 	for {
 		row, ok, err := rows.Next(ctx)
 		if !ok {

@@ -105,7 +105,7 @@ func (r *Runtime) openRecursive(s *plan.Recursive) (Rows, error) {
 	rec := &recursiveRows{run: r, plan: s, input: base, memory: r.Memory("WITH RECURSIVE")}
 	if !s.All {
 		memory := r.Memory("WITH RECURSIVE")
-		rec.seen = &table{env: r.Env, memory: &memory, keys: s.Width()}
+		rec.seen = &table{run: r, memory: &memory, keys: s.Width()}
 	}
 	return rec, nil
 }

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"sort"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/spill"
@@ -16,8 +17,8 @@ type store struct {
 	rows   [][]datum.Datum // the first ones
 	room   arena
 
-	disk   *spill.Run // those behind; nil: none
-	starts []int64    // where every pageRows-th one of them begins
+	disk   *spill.Run  // those behind; nil: none
+	starts []pageStart // of its pages
 	reader *spill.Reader
 	pages  [storePages]storePage // some that were read last
 	turn   int                   // the page that goes next
@@ -27,11 +28,20 @@ type store struct {
 type storePage struct {
 	number int // one more than its place; 0: none
 	rows   [][]datum.Datum
+	bytes  int64 // that are held for them
+}
+
+// pageStart is the first row of a page, and where that begins on disk.
+type pageStart struct {
+	row int
+	at  int64
 }
 
 const (
 	storePages = 8 // a window function looks at a few places at a time
-	pageRows   = 32
+	// A page ends behind so many rows or bytes.
+	pageRows  = 32
+	pageBytes = 64 << 10
 )
 
 func (r *Runtime) store(memory *Memory) store { return store{run: r, memory: memory} }
@@ -50,10 +60,10 @@ func (s *store) add(ctx context.Context, row []datum.Datum) error {
 		}
 		s.disk = s.run.newRun()
 	}
-	if at := s.count - len(s.rows); at%pageRows == 0 {
-		s.starts = append(s.starts, s.disk.Size())
+	if n := len(s.starts); n == 0 || s.count-s.starts[n-1].row == pageRows || s.disk.Size()-s.starts[n-1].at >= pageBytes {
+		s.starts = append(s.starts, pageStart{s.count, s.disk.Size()})
 	} else {
-		s.forget(at/pageRows + 1) // it grows
+		s.forget(n) // it grows
 	}
 	s.count++
 	return s.run.write(s.disk, row)
@@ -72,28 +82,36 @@ func (s *store) at(i int) ([]datum.Datum, error) {
 	if i < len(s.rows) {
 		return s.rows[i], nil
 	}
-	i -= len(s.rows)
-	number := i/pageRows + 1
+	number := sort.Search(len(s.starts), func(n int) bool { return s.starts[n].row > i })
+	i -= s.starts[number-1].row
 	for p := range s.pages {
 		if s.pages[p].number == number {
-			return s.pages[p].rows[i%pageRows], nil
+			return s.pages[p].rows[i], nil
 		}
 	}
-	s.turn = (s.turn + 1) % storePages
+	s.turn = (s.turn + 1) % min(storePages, s.run.fanIn()) // of large rows, fewer
 	page := &s.pages[s.turn]
 	if err := s.load(page, number); err != nil {
 		return nil, err
 	}
-	return page.rows[i%pageRows], nil
+	return page.rows[i], nil
 }
 
 func (s *store) load(page *storePage, number int) error {
 	if s.reader == nil {
 		s.reader = s.disk.Reader()
 	}
-	s.reader.MoveTo(s.starts[number-1])
+	start, end := s.starts[number-1], pageStart{s.count, s.disk.Size()}
+	if number < len(s.starts) {
+		end = s.starts[number]
+	}
 	page.number, page.rows = 0, nil // whoever has a row of the last one keeps it
-	for range min(pageRows, s.count-len(s.rows)-(number-1)*pageRows) {
+	if err := s.memory.Need(s.run.Context(), end.at-start.at-page.bytes); err != nil {
+		return err
+	}
+	page.bytes = end.at - start.at
+	s.reader.MoveTo(start.at)
+	for range end.row - start.row {
 		var row []datum.Datum
 		if _, err := decodeNext(s.reader, &row); err != nil {
 			return err

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // table is a hash table of rows. Each row is found by its first columns, its key; NULLs are
@@ -12,7 +11,7 @@ import (
 // the order in which they came. Rows are kept encoded: they take a fraction of the memory, and the garbage
 // collector does not look into them.
 type table struct {
-	env     *expr.Env
+	run     *Runtime
 	memory  *Memory
 	keys    int // columns of the key
 	heads   []int32
@@ -21,7 +20,6 @@ type table struct {
 
 	free    []byte // room for more rows
 	piece   int    // size of the last one
-	encoded []byte // the row that is to be added
 	decoded []datum.Datum
 	at      int32 // the place of decoded, and one
 }
@@ -39,7 +37,7 @@ type entry struct {
 const entryBytes = 56
 
 // hash is that of a key, for find and add.
-func (t *table) hash(key []datum.Datum) uint64 { return hashRow(t.env, key) }
+func (t *table) hash(key []datum.Datum) uint64 { return hashRow(t.run.Env, key) }
 
 // find returns the place of the first row with a key; -1: there is none.
 func (t *table) find(h uint64, key []datum.Datum) int32 {
@@ -78,7 +76,7 @@ func (t *table) row(at int32) []datum.Datum {
 
 func (t *table) from(at int32, hash uint64, key []datum.Datum) int32 {
 	for ; at >= 0; at = t.entries[at].next {
-		if e := &t.entries[at]; e.hash == hash && equalRows(t.env, t.row(at)[:t.keys], key) {
+		if e := &t.entries[at]; e.hash == hash && equalRows(t.run.Env, t.row(at)[:t.keys], key) {
 			return at
 		}
 	}
@@ -87,34 +85,35 @@ func (t *table) from(at int32, hash uint64, key []datum.Datum) int32 {
 
 // add keeps a copy of a row, unless it does not fit into work_mem and can go to disk.
 func (t *table) add(ctx context.Context, hash uint64, row []datum.Datum) (fits bool, err error) {
-	fits, err = t.memory.Fits(ctx, t.encode(row))
+	encoded, err := t.run.encode(row)
+	if err != nil {
+		return false, err
+	}
+	fits, err = t.memory.Fits(ctx, int64(len(encoded))+entryBytes)
 	if fits && err == nil {
-		t.insert(hash)
+		t.insert(hash, encoded)
 	}
 	return fits, err
 }
 
 // need is add for a row that has to be in memory.
 func (t *table) need(ctx context.Context, hash uint64, row []datum.Datum) error {
-	err := t.memory.Need(ctx, t.encode(row))
+	encoded, err := t.run.encode(row)
 	if err == nil {
-		t.insert(hash)
+		err = t.memory.Need(ctx, int64(len(encoded))+entryBytes)
+	}
+	if err == nil {
+		t.insert(hash, encoded)
 	}
 	return err
 }
 
-// encode makes the row that insert takes, and returns about what it takes in memory.
-func (t *table) encode(row []datum.Datum) int64 {
-	t.encoded = datum.AppendTuple(t.encoded[:0], row)
-	return int64(len(t.encoded)) + entryBytes
-}
-
-func (t *table) insert(hash uint64) {
-	if size := len(t.encoded); size > len(t.free) {
+func (t *table) insert(hash uint64, encoded []byte) {
+	if size := len(encoded); size > len(t.free) {
 		t.piece = max(size, min(max(2*t.piece, 256), 64<<10))
 		t.free = make([]byte, t.piece)
 	}
-	size := copy(t.free, t.encoded)
+	size := copy(t.free, encoded)
 	e := entry{hash: hash, row: t.free[:size:size]}
 	t.free = t.free[size:]
 	if t.keys > 0 && len(t.entries) >= len(t.heads) {
