@@ -24,37 +24,39 @@ func (d *driver) move(b batch) {
 		d.finish(name, &b, departed, missing(departed))
 		return
 	}
-	leave := func() {} // nothing is on its way where it is only copied
-	if b.step != copyStep {
-		if !d.gate.enter(d.ctx) {
-			return
-		}
-		leave = sync.OnceFunc(d.gate.leave)
+	travels := b.step != copyStep // nothing is on its way where it is only copied
+	if travels && !d.gate.enter(d.ctx) {
+		return
 	}
-	defer leave()
 	began = time.Now()
-	var departed *command.Departed
-	reason := ""
-	if !d.retry(name+", departure", d.liveBatch(b.move), func() (err error) {
-		departed, reason, err = d.depart(&b)
-		return err
-	}) {
-		return
-	}
-	if !d.retry(name+", arrival", d.liveBatch(b.move), func() error { return d.arrive(&b, departed) }) {
-		return
-	}
+	departed, reason := d.departAndArrive(name, &b)
 	step := time.Since(began)
 	var told sync.WaitGroup
-	if b.step != copyStep {
+	defer told.Wait()
+	if travels {
 		told.Go(func() {
-			d.arrived(b.from, b.move)
-			leave()
+			defer d.gate.leave()
+			if departed != nil {
+				d.arrived(b.from, b.move)
+			}
 		})
 	}
-	d.restAfter(departed, step)
-	d.finish(name, &b, departed, reason)
-	told.Wait()
+	if departed != nil {
+		d.restAfter(departed, step)
+		d.finish(name, &b, departed, reason)
+	}
+}
+
+// departAndArrive moves a batch in two steps. It returns nil where the batch is not to be worked on any more.
+func (d *driver) departAndArrive(name string, b *batch) (departed *command.Departed, reason string) {
+	live := d.liveBatch(b.move)
+	if !d.retry(name+", departure", live, func() (err error) {
+		departed, reason, err = d.depart(b)
+		return err
+	}) || !d.retry(name+", arrival", live, func() error { return d.arrive(b, departed) }) {
+		return nil, ""
+	}
+	return departed, reason
 }
 
 // restAfter makes a pause after a step that has copied. None follows where the next one may switch.
