@@ -427,7 +427,7 @@ func (x *entry) finish() {
 		if s == (stored.Size{}) {
 			delete(x.m.sizes.of, t)
 		}
-		if x.m.live.Dropped[t] {
+		if x.m.live.Dropped.Has(t) {
 			x.batch.Delete(x.key)
 			delete(x.m.sizes.touched, t)
 			continue

@@ -223,7 +223,7 @@ func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 }
 
 func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came bool, err error) {
-	if x.m.live.Dropped[a.ID.Table()] {
+	if x.m.live.Dropped.Has(a.ID.Table()) {
 		return false, nil
 	}
 	if came, err = x.Arrived(move, a.ID); err != nil || came {

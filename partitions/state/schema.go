@@ -16,7 +16,7 @@ import (
 func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	desc := b.Table
 	live := x.m.live
-	if live.Dropped[desc.ID] {
+	if live.Dropped.Has(desc.ID) {
 		return &command.Result{Refusal: &command.Refusal{Reason: command.SchemaOld}}, nil
 	}
 	if old := live.Tables[desc.ID]; old != nil && old.Desc.Version >= desc.Version {
@@ -45,7 +45,7 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 // range deletions. What moves have outgoing of it goes with the moves.
 func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	live := x.m.live
-	if live.Dropped[b.Table] {
+	if live.Dropped.Has(b.Table) {
 		return &command.Result{}, nil
 	}
 	x.flush()
@@ -68,7 +68,7 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	x.resize(b.Table, stored.Size{}.Minus(size))
 	v := x.m.changeTables()
 	v.SetTable(b.Table, nil)
-	v.Dropped[b.Table] = true
+	v.Dropped.Add(b.Table)
 	x.dropCopies(b.Table)
 	x.m.arrivals = true
 	x.m.Changes.ChangedTable(x.index, b.Table)

@@ -41,7 +41,7 @@ func (v *Schema) leaveGroup(id object.TableID) {
 
 // Knows reports whether the partition has had a table, or one with the groups of this number.
 func (v *Schema) Knows(id object.TableID) bool {
-	return v.Tables[id] != nil || v.Dropped[id] || v.Members[id] != nil
+	return v.Tables[id] != nil || v.Dropped.Has(id) || v.Members[id] != nil
 }
 
 // Placing returns the descriptor that says how an id is placed, which may be that of a group.

@@ -11,7 +11,7 @@ import (
 
 // Load reads what is stored of a partition's schema.
 func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
-	v := &Schema{Partition: partition, Slots: &Slots{}, Tables: make(map[object.TableID]*Table), Dropped: make(map[object.TableID]bool)}
+	v := &Schema{Partition: partition, Slots: &Slots{}, Tables: make(map[object.TableID]*Table), Dropped: TableSet{}}
 	b, found, err := r.Get(nil, []byte{stored.PrefixSlots})
 	if err == nil && found {
 		v.Slots, err = decodeSlots(b)
@@ -54,7 +54,7 @@ func (v *Schema) loadTable(key, value []byte) error {
 
 func (v *Schema) loadDropped(key, _ []byte) error {
 	id, err := stored.TableOfKey(key)
-	v.Dropped[id] = true
+	v.Dropped.Add(id)
 	return err
 }
 

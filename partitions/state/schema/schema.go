@@ -13,7 +13,7 @@ type Schema struct {
 	Partition object.PartitionID
 	Tables    map[object.TableID]*Table
 	Members   map[object.TableID][]object.TableID // the tables of each group, ascending; the lists are not changed
-	Dropped   map[object.TableID]bool
+	Dropped   TableSet
 	Slots     *Slots
 	Floor     object.LocationVersion
 	Indexed   int // tables that maintain local indexes
@@ -52,7 +52,7 @@ func (v *Schema) count(t *Table, n int) {
 func (v *Schema) Planned(id object.TableID, version object.SchemaVersion) (*Table, *command.Refusal) {
 	t := v.Tables[id]
 	switch {
-	case v.Dropped[id]:
+	case v.Dropped.Has(id):
 		return nil, &command.Refusal{Reason: command.SchemaOld}
 	case t == nil:
 		return nil, &command.Refusal{Reason: command.SchemaNew}
