@@ -42,11 +42,29 @@ type groupMove struct {
 type stops struct {
 	last    time.Time
 	longest [phases]time.Duration
+	long    []stop // those of longStop and more
+}
+
+type stop struct{ from, to time.Time }
+
+const longStop = 5 * time.Millisecond
+
+// around is the longest stop that reaches into the second before a moment, or the one behind.
+func (s *stops) around(at time.Time) (longest time.Duration) {
+	for _, p := range s.long {
+		if p.to.After(at.Add(-time.Second)) && p.from.Before(at.Add(time.Second)) {
+			longest = max(longest, p.to.Sub(p.from))
+		}
+	}
+	return longest
 }
 
 func (s *stops) answered(phase int32, at time.Time) {
 	if at.After(s.last) {
 		s.longest[phase] = max(s.longest[phase], at.Sub(s.last))
+		if at.Sub(s.last) >= longStop {
+			s.long = append(s.long, stop{s.last, at})
+		}
 		s.last = at
 	}
 }
@@ -69,7 +87,7 @@ func runGroupMove(r *reporter, o options) {
 	m.load(ctx, conn)
 	fmt.Printf("\n# a group moves to another partition and back; %d clients write to it, %d read and write others; %d nodes, %d Raft groups\n",
 		groupWriters, otherClients, o.nodes, o.groups)
-	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'")
+	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s %14s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'", "at the switch")
 	for range o.rounds {
 		m.round(ctx, conn)
 	}
@@ -130,7 +148,8 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	time.Sleep(m.o.time)
 	lap(still)
 	m.exec(ctx, conn, fmt.Sprintf("MOVE GROUP chat WHERE room = 0 TO PARTITION %d", to))
-	switched := time.Since(began).Seconds()
+	arrived := time.Now()
+	switched := arrived.Sub(began).Seconds()
 	m.awaitDiscard(ctx, conn)
 	lap(moving)
 	time.Sleep(m.o.time)
@@ -141,11 +160,11 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	for i := range m.waits {
 		slices.Sort(m.waits[i])
 	}
-	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
+	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f %14.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
 		rate(moving), 2*rate(moving)/(rate(still)+rate(stillAgain)),
 		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
 		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
-		milliseconds(m.others.longest[moving]))
+		milliseconds(m.others.longest[moving]), milliseconds(m.writes.around(arrived)))
 }
 
 // awaitDiscard waits until the source has removed the rows that were left there, which is part of what a move costs.
