@@ -12,7 +12,7 @@ import (
 )
 
 // appendArrayText writes {..}, with the bounds in front where one is not 1.
-func appendArrayText(dst []byte, a *Array, t Type, f *Format) []byte {
+func appendArrayText(dst []byte, a *Array, t Type, f *Format, m Meter) []byte {
 	if len(a.Elems) == 0 {
 		return append(dst, "{}"...)
 	}
@@ -22,10 +22,10 @@ func appendArrayText(dst []byte, a *Array, t Type, f *Format) []byte {
 	}
 	for _, dim := range a.Dims {
 		if dim.Lower != 1 {
-			return appendArrayLevel(appendBounds(dst, a.Dims), a.Dims, a.Elems, elem, f)
+			return appendArrayLevel(appendBounds(dst, a.Dims), a.Dims, a.Elems, elem, f, m)
 		}
 	}
-	return appendArrayLevel(dst, a.Dims, a.Elems, elem, f)
+	return appendArrayLevel(dst, a.Dims, a.Elems, elem, f, m)
 }
 
 func appendBounds(dst []byte, dims []Dim) []byte {
@@ -37,19 +37,26 @@ func appendBounds(dst []byte, dims []Dim) []byte {
 	return append(dst, '=')
 }
 
-func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Format) []byte {
+func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Format, m Meter) []byte {
 	dst = append(dst, '{')
+	pace := pace{meter: m, told: len(dst)}
 	if len(dims) > 1 && dims[0].Len > 0 {
 		size := len(elems) / int(dims[0].Len)
 		for i := range int(dims[0].Len) {
+			if pace.reached(len(dst)) != nil {
+				break
+			}
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendArrayLevel(dst, dims[1:], elems[i*size:(i+1)*size], elem, f)
+			dst = appendArrayLevel(dst, dims[1:], elems[i*size:(i+1)*size], elem, f, m)
 		}
 		return append(dst, '}')
 	}
 	for i, e := range elems {
+		if pace.reached(len(dst)) != nil {
+			break
+		}
 		if i > 0 {
 			dst = append(dst, ',')
 		}
@@ -58,30 +65,33 @@ func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Forma
 			continue
 		}
 		start := len(dst)
-		dst = quoteElement(AppendText(dst, e, elem, f), start)
+		dst = quoteElement(AppendTextLong(dst, e, elem, f, m), start, m)
 	}
 	return append(dst, '}')
 }
 
 // quoteElement quotes the text behind start where an array's syntax needs it.
-func quoteElement(dst []byte, start int) []byte {
+func quoteElement(dst []byte, start int, m Meter) []byte {
 	s := dst[start:]
-	needed := len(s) == 0 || len(s) == 4 && equalFold(string(s), "null")
-	for _, c := range s {
-		switch {
-		case c == '"' || c == '\\':
-			needed = true
-		case c == '{' || c == '}' || c == ',' || isSpace(c):
-			needed = true
-		}
+	if len(s) == 0 || len(s) == 4 && equalFold(string(s), "null") || slices.ContainsFunc(s, quotesElement) {
+		return quote(dst, start, '\\', m)
 	}
-	if !needed {
-		return dst
-	}
-	text := string(s)
+	return dst
+}
+
+func quotesElement(c byte) bool {
+	return c == '"' || c == '\\' || c == '{' || c == '}' || c == ',' || isSpace(c)
+}
+
+// quote puts the text behind start in quotes, with escape before each quote in it, and with its backslashes doubled.
+func quote(dst []byte, start int, escape byte, m Meter) []byte {
+	text, pace := string(dst[start:]), pace{meter: m}
 	dst = append(dst[:start], '"')
-	for i := range len(text) {
-		if text[i] == '"' || text[i] == '\\' {
+	for i := 0; i < len(text) && pace.reached(i) == nil; i++ {
+		switch text[i] {
+		case '"':
+			dst = append(dst, escape)
+		case '\\':
 			dst = append(dst, '\\')
 		}
 		dst = append(dst, text[i])
@@ -363,7 +373,14 @@ func (p *arrayParser) grow() error {
 	if err := p.f.reserve(int64(more) * SlotBytes); err != nil {
 		return err
 	}
-	p.elems = slices.Grow(p.elems, more)
+	elems, pace := make([]Datum, 0, n+more), pace{meter: p.f.meter()}
+	for piece := range slices.Chunk(p.elems, 1024) {
+		elems = append(elems, piece...)
+		if err := pace.reached(len(elems) * int(SlotBytes)); err != nil {
+			return err
+		}
+	}
+	p.elems = elems
 	return nil
 }
 
@@ -374,7 +391,11 @@ func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 	}
 	var b []byte
 	end := 0 // behind the last character that is no white space
+	pace := pace{meter: p.f.meter()}
 	for p.pos < len(p.text) {
+		if err := pace.reached(len(b)); err != nil {
+			return "", false, err
+		}
 		switch c := p.text[p.pos]; {
 		case c == ',' || c == '}':
 			return string(b[:end]), quoted, nil
@@ -402,7 +423,11 @@ func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 
 func (p *arrayParser) quotedText() (string, bool, error) {
 	var b []byte
+	pace := pace{meter: p.f.meter()}
 	for p.pos++; p.pos < len(p.text); p.pos++ {
+		if err := pace.reached(len(b)); err != nil {
+			return "", false, err
+		}
 		switch c := p.text[p.pos]; c {
 		case '"':
 			p.pos++

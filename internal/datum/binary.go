@@ -9,7 +9,10 @@ import (
 
 // AppendBinary appends PostgreSQL's binary format of a value of the type. For
 // NULL it appends nothing.
-func AppendBinary(dst []byte, d Datum, t Type) []byte {
+func AppendBinary(dst []byte, d Datum, t Type) []byte { return AppendBinaryLong(dst, d, t, nil) }
+
+// AppendBinaryLong is AppendBinary for values that may be long; see Spent.
+func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
 	switch d.kind {
 	case KindBool:
 		return append(dst, byte(d.n))
@@ -66,9 +69,9 @@ func AppendBinary(dst []byte, d Datum, t Type) []byte {
 		dst = binary.BigEndian.AppendUint32(dst, uint32(v.Days))
 		return binary.BigEndian.AppendUint32(dst, uint32(v.Months))
 	case KindArray:
-		return appendArrayBinary(dst, &d.x.arr, t)
+		return appendArrayBinary(dst, &d.x.arr, t, m)
 	case KindRecord:
-		return appendRecordBinary(dst, d)
+		return appendRecordBinary(dst, d, m)
 	}
 	return dst
 }
@@ -142,14 +145,14 @@ func appendNumericBinary(dst []byte, d *apd.Decimal) []byte {
 
 // appendArrayBinary: dimensions, whether there are NULLs, element type, length
 // and lower bound of each dimension, elements with their lengths.
-func appendArrayBinary(dst []byte, a *Array, t Type) []byte {
+func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
 	elem := a.Elem
 	if e, ok := t.Elem(); ok && e.OID == elem.OID {
 		elem = e
 	}
 	nulls := uint32(0)
-	for _, e := range a.Elems {
-		if e.IsNull() {
+	for i := range a.Elems {
+		if a.Elems[i].kind == KindNull {
 			nulls = 1
 		}
 	}
@@ -164,19 +167,23 @@ func appendArrayBinary(dst []byte, a *Array, t Type) []byte {
 		dst = binary.BigEndian.AppendUint32(dst, uint32(dim.Len))
 		dst = binary.BigEndian.AppendUint32(dst, uint32(dim.Lower))
 	}
+	pace := pace{meter: m, told: len(dst)}
 	for _, e := range a.Elems {
-		dst = appendSizedBinary(dst, e, elem)
+		if pace.reached(len(dst)) != nil {
+			break
+		}
+		dst = appendSizedBinary(dst, e, elem, m)
 	}
 	return dst
 }
 
 // appendSizedBinary appends the length of a value, -1 for NULL, and the value.
-func appendSizedBinary(dst []byte, d Datum, t Type) []byte {
+func appendSizedBinary(dst []byte, d Datum, t Type, m Meter) []byte {
 	if d.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, 1<<32-1)
 	}
 	at := len(dst)
-	dst = AppendBinary(append(dst, 0, 0, 0, 0), d, t)
+	dst = AppendBinaryLong(append(dst, 0, 0, 0, 0), d, t, m)
 	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 	return dst
 }

@@ -30,7 +30,7 @@ func ParseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return Datum{}, err
 	}
 	if t.Mod >= 0 || t.OID == Char.OID || t.OID == Name.OID || t.OID == CharArray.OID || t.OID == NameArray.OID {
-		return ApplyMod(d, t, false)
+		return ApplyModLong(d, t, false, f)
 	}
 	return d, nil
 }
@@ -272,7 +272,11 @@ func parseElements(b []byte, n int, elem Type, f *Format) ([]Datum, error) {
 		return nil, err
 	}
 	elems, total := make([]Datum, n), 0
+	pace, all := pace{meter: f.meter()}, len(b)
 	for i := range elems {
+		if err := pace.reached(all - len(b)); err != nil {
+			return nil, err
+		}
 		if len(b) < 4 {
 			return nil, shortMessage()
 		}

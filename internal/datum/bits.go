@@ -37,7 +37,11 @@ func parseHexBits(digits string, f *Format) (Datum, error) {
 	}
 	var b strings.Builder
 	b.Grow(4 * len(digits))
+	pace := pace{meter: f.meter()}
 	for i := range len(digits) {
+		if err := pace.reached(i); err != nil {
+			return Datum{}, err
+		}
 		v := hexValue(digits[i])
 		if v > 15 {
 			return Datum{}, badDigit(digits[i:], "hexadecimal")
@@ -101,7 +105,11 @@ func parseBitsBinary(b []byte, f *Format) (Datum, error) {
 	}
 	var digits strings.Builder
 	digits.Grow(int(n))
+	pace := pace{meter: f.meter()}
 	for i := range int(n) {
+		if err := pace.reached(i); err != nil {
+			return Datum{}, err
+		}
 		digits.WriteByte('0' + b[i/8]>>(7-i%8)&1)
 	}
 	return NewByteString(digits.String()), nil

@@ -10,6 +10,11 @@ import (
 func (l *jsonLexer) string() error {
 	start, high := l.pos, false // high: a high surrogate precedes
 	for l.pos++; l.pos < len(l.text); l.pos++ {
+		if l.pos-l.told > meterBytes {
+			if err := l.spend(); err != nil {
+				return err
+			}
+		}
 		c := l.text[l.pos]
 		switch {
 		case c >= 0x20 && c != '\\' && high:
@@ -20,11 +25,6 @@ func (l *jsonLexer) string() error {
 		case c < 0x20:
 			return l.bad("Character with value 0x%02x must be escaped.", c)
 		case c != '\\':
-			if l.pos-l.told > meterBytes {
-				if err := l.spend(); err != nil {
-					return err
-				}
-			}
 			continue
 		}
 		l.pos++

@@ -182,8 +182,9 @@ func (n *jsonNormalizer) reorder(start int, members []jsonMember) error {
 		return err
 	}
 	// Who nests objects has what is in them copied at each level.
-	if size := len(n.out) - start; size > meterBytes && spent(n.meter, size) {
-		return n.meter.Spend(0)
+	pace := pace{meter: n.meter, told: start}
+	if err := pace.reached(len(n.out)); err != nil {
+		return err
 	}
 	sorted := make([]byte, 0, len(n.out)-start)
 	for i, m := range members {

@@ -36,3 +36,34 @@ func HashLong(seed uint64, d Datum, m Meter) uint64 {
 	}
 	return hashJSONB(hashKind(seed, d.kind), d.s, m)
 }
+
+// pace tells a meter, which may be nil, how far the reading or writing of a long value has come.
+type pace struct {
+	meter Meter
+	told  int
+}
+
+// reached fails where the meter refuses. It tells nothing of the first meterBytes.
+func (p *pace) reached(offset int) error {
+	if offset-p.told <= meterBytes {
+		return nil
+	}
+	return p.tell(offset)
+}
+
+func (p *pace) tell(offset int) error {
+	units := int64(offset - p.told)
+	if p.told = offset; p.meter == nil {
+		return nil
+	}
+	return p.meter.Spend(units)
+}
+
+// Spent tells a meter, which may be nil, of a value of so many bytes that was read or written, unless it is short.
+// It fails where what AppendTextLong or AppendBinaryLong has written may be incomplete.
+func Spent(m Meter, bytes int) error {
+	if m == nil || bytes < meterBytes/16 {
+		return nil
+	}
+	return m.Spend(int64(bytes))
+}

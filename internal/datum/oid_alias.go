@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -102,15 +103,19 @@ func appendVector(dst []byte, a *Array) []byte {
 	return dst
 }
 
-func parseVector(s string, t Type) (Datum, error) {
+func parseVector(s string, t Type, f *Format) (Datum, error) {
 	elem, _ := t.Elem()
-	fields := strings.Fields(s)
-	elems := make([]Datum, len(fields))
-	for i, f := range fields {
-		var err error
-		if elems[i], err = parseText(f, elem, nil); err != nil {
+	p := arrayParser{f: f}
+	pace := pace{meter: f.meter()}
+	for field := range strings.FieldsSeq(s) {
+		d, err := parseText(field, elem, nil)
+		if p.pos += len(field) + 1; err == nil {
+			err = cmp.Or(pace.reached(p.pos), p.grow())
+		}
+		if err != nil {
 			return Datum{}, err
 		}
+		p.elems = append(p.elems, d)
 	}
-	return NewVector(t, elems), nil
+	return NewVector(t, p.elems), nil
 }

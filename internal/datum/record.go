@@ -67,10 +67,14 @@ func (d Datum) Record() (*RowType, []Datum) {
 }
 
 // appendRecordText writes (a,b,...): nothing for a NULL, quotes where they are needed.
-func appendRecordText(dst []byte, d Datum, f *Format) []byte {
+func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 	t, fields := d.Record()
+	pace := pace{meter: m, told: len(dst)}
 	dst = append(dst, '(')
 	for i, v := range fields {
+		if pace.reached(len(dst)) != nil {
+			break
+		}
 		if i > 0 {
 			dst = append(dst, ',')
 		}
@@ -78,9 +82,9 @@ func appendRecordText(dst []byte, d Datum, f *Format) []byte {
 			continue
 		}
 		start := len(dst)
-		dst = AppendText(dst, v, t.Types[i], f)
+		dst = AppendTextLong(dst, v, t.Types[i], f, m)
 		if text := string(dst[start:]); QuotesField(text) || text == "" {
-			dst = append(append(append(dst[:start], '"'), EscapeField(text)...), '"')
+			dst = quote(dst, start, '"', m)
 		}
 	}
 	return append(dst, ')')
@@ -95,12 +99,16 @@ func EscapeField(text string) string {
 }
 
 // appendRecordBinary: the number of fields, and the type, length and value of each.
-func appendRecordBinary(dst []byte, d Datum) []byte {
+func appendRecordBinary(dst []byte, d Datum, m Meter) []byte {
+	pace := pace{meter: m, told: len(dst)}
 	t, fields := d.Record()
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(fields)))
 	for i, v := range fields {
+		if pace.reached(len(dst)) != nil {
+			break
+		}
 		dst = binary.BigEndian.AppendUint32(dst, t.Types[i].OID)
-		dst = appendSizedBinary(dst, v, t.Types[i])
+		dst = appendSizedBinary(dst, v, t.Types[i], m)
 	}
 	return dst
 }

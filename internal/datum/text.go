@@ -27,6 +27,11 @@ func TextOf(d Datum, t Type, f *Format) string {
 // For NULL it appends nothing: the caller tells NULL from an empty text. f may
 // be nil.
 func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
+	return AppendTextLong(dst, d, t, f, nil)
+}
+
+// AppendTextLong is AppendText for values that may be long; see Spent.
+func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 	switch d.kind {
 	case KindBool:
 		if d.n != 0 {
@@ -60,7 +65,7 @@ func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
 		if t.OID == TimeTZ.OID {
 			return appendTimeTZ(dst, d)
 		}
-		return appendBytea(dst, d.s, f)
+		return appendBytea(dst, d.s, f, m)
 	case KindUUID:
 		return appendUUID(dst, d.UUID())
 	case KindDate:
@@ -77,9 +82,9 @@ func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
 		if t.IsVector() {
 			return appendVector(dst, &d.x.arr)
 		}
-		return appendArrayText(dst, &d.x.arr, t, f)
+		return appendArrayText(dst, &d.x.arr, t, f, m)
 	case KindRecord:
-		return appendRecordText(dst, d, f)
+		return appendRecordText(dst, d, f, m)
 	}
 	return dst
 }
@@ -113,7 +118,7 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 		return Datum{}, err
 	}
 	if t.Mod >= 0 || t.OID == Char.OID || t.OID == Name.OID {
-		return ApplyMod(d, t, false)
+		return ApplyModLong(d, t, false, f)
 	}
 	return d, nil
 }
@@ -139,7 +144,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	case QuotedChar.OID:
 		return parseQuotedChar(s), CheckText(s)
 	case Int2Vector.OID, OIDVector.OID:
-		return parseVector(s, t)
+		return parseVector(s, t, f)
 	case NodeTree.OID, ACLItem.OID:
 		return Datum{}, pgerror.New(pgerror.FeatureNotSupported, "cannot accept a value of type %s", t)
 	case Float4.OID, Float8.OID:
@@ -163,7 +168,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 		}
 		return NewText(p.String()), CheckText(s)
 	case Bytea.OID:
-		return parseBytea(s)
+		return parseBytea(s, f.meter())
 	case UUID.OID:
 		return parseUUID(s)
 	case Inet.OID, CIDR.OID, MACAddr.OID:
@@ -210,6 +215,11 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 // is too long for other reasons than trailing spaces is refused (22001), as in
 // an assignment; where it is true, it is cut, as by a cast.
 func ApplyMod(d Datum, t Type, explicit bool) (Datum, error) {
+	return ApplyModLong(d, t, explicit, nil)
+}
+
+// ApplyModLong is ApplyMod for what may be a long array: it tells the Meter of f, which may be nil.
+func ApplyModLong(d Datum, t Type, explicit bool, f *Format) (Datum, error) {
 	switch d.kind {
 	case KindText:
 		return fitText(d, t, explicit)
@@ -242,7 +252,7 @@ func ApplyMod(d Datum, t Type, explicit bool) (Datum, error) {
 			return NewInterval(fitInterval(d.Interval(), t.Mod)), nil
 		}
 	case KindArray:
-		return fitArray(d, t, explicit)
+		return fitArray(d, t, explicit, f.meter())
 	}
 	return d, nil
 }
@@ -284,19 +294,22 @@ func byteOffset(s string, n int) int {
 	return len(s)
 }
 
-func fitArray(d Datum, t Type, explicit bool) (Datum, error) {
+func fitArray(d Datum, t Type, explicit bool, m Meter) (Datum, error) {
 	elem, ok := t.Elem()
 	if !ok || t.Mod < 0 && elem.OID != Char.OID && elem.OID != Name.OID {
 		return d, nil
 	}
 	a := d.x.arr
-	elems := make([]Datum, len(a.Elems))
+	elems, pace := make([]Datum, len(a.Elems)), pace{meter: m}
 	for i, e := range a.Elems {
 		if e.kind == KindArray {
 			return d, nil
 		}
 		var err error
-		if elems[i], err = ApplyMod(e, elem, explicit); err != nil {
+		if elems[i], err = ApplyMod(e, elem, explicit); err == nil {
+			err = pace.reached(i * int(SlotBytes))
+		}
+		if err != nil {
 			return Datum{}, err
 		}
 	}

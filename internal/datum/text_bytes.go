@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -8,15 +9,16 @@ import (
 )
 
 // appendBytea writes hex or, where the format asks for it, the escape format.
-func appendBytea(dst []byte, s string, f *Format) []byte {
+func appendBytea(dst []byte, s string, f *Format, m Meter) []byte {
+	pace := pace{meter: m}
 	if f == nil || !f.ByteaEscape {
-		dst = append(dst, '\\', 'x')
-		for i := range len(s) {
+		dst = append(slices.Grow(dst, 2+2*len(s)), '\\', 'x')
+		for i := 0; i < len(s) && pace.reached(i) == nil; i++ {
 			dst = append(dst, hexDigits[s[i]>>4], hexDigits[s[i]&15])
 		}
 		return dst
 	}
-	for i := range len(s) {
+	for i := 0; i < len(s) && pace.reached(i) == nil; i++ {
 		switch c := s[i]; {
 		case c == '\\':
 			dst = append(dst, '\\', '\\')
@@ -29,18 +31,21 @@ func appendBytea(dst []byte, s string, f *Format) []byte {
 	return dst
 }
 
-func parseBytea(s string) (Datum, error) {
+func parseBytea(s string, m Meter) (Datum, error) {
 	if err := CheckText(s); err != nil {
 		return Datum{}, err
 	}
 	if strings.HasPrefix(s, `\x`) {
-		return parseByteaHex(s[2:])
+		return parseByteaHex(s[2:], m)
 	}
 	if strings.IndexByte(s, '\\') < 0 {
 		return NewByteString(s), nil
 	}
-	out := make([]byte, 0, len(s))
+	out, pace := make([]byte, 0, len(s)), pace{meter: m}
 	for i := 0; i < len(s); i++ {
+		if err := pace.reached(i); err != nil {
+			return Datum{}, err
+		}
 		switch {
 		case s[i] != '\\':
 			out = append(out, s[i])
@@ -58,8 +63,8 @@ func parseBytea(s string) (Datum, error) {
 }
 
 // parseByteaHex reads pairs of digits; white space may stand between pairs.
-func parseByteaHex(s string) (Datum, error) {
-	out := make([]byte, 0, len(s)/2)
+func parseByteaHex(s string, m Meter) (Datum, error) {
+	out, pace := make([]byte, 0, len(s)/2), pace{meter: m}
 	digit := func(i int) (byte, error) {
 		if v := hexValue(s[i]); v < 16 {
 			return v, nil
@@ -68,6 +73,9 @@ func parseByteaHex(s string) (Datum, error) {
 		return 0, pgerror.New(pgerror.InvalidParameterValue, "invalid hexadecimal digit: \"%s\"", s[i:i+n])
 	}
 	for i := 0; i < len(s); {
+		if err := pace.reached(i); err != nil {
+			return Datum{}, err
+		}
 		if c := s[i]; c == ' ' || c == '\n' || c == '\t' || c == '\r' {
 			i++
 			continue

@@ -76,5 +76,5 @@ func readLiteral(text string, to datum.Type, explicit bool, format *datum.Format
 	if err != nil || to.Mod < 0 {
 		return v, err
 	}
-	return applyMod(v, to, explicit)
+	return datum.ApplyModLong(v, to, explicit, format)
 }
