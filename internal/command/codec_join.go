@@ -1,18 +1,22 @@
 package command
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-func appendJoin(dst []byte, j *Join) []byte {
+func appendJoin(ctx context.Context, dst []byte, j *Join) []byte {
 	dst = append(dst, byte(j.Kind))
 	dst = appendUint(appendUint(dst, uint64(j.Table)), uint64(j.Schema))
 	dst = appendUint(appendUint(dst, uint64(j.Base)), uint64(j.Keys))
-	dst = appendOptional(appendOptional(appendOptional(dst, j.Filter), j.Cond), j.Where)
+	for _, e := range [...]expr.Expr{j.Filter, j.Cond, j.Where} {
+		dst = appendOptional(ctx, dst, e)
+	}
 	dst = appendUint(dst, uint64(len(j.Left)))
 	for i := range j.Left {
-		dst = appendExpr(appendExpr(dst, j.Left[i]), j.Right[i])
+		dst = appendExpr(ctx, appendExpr(ctx, dst, j.Left[i]), j.Right[i])
 	}
 	return dst
 }
@@ -30,11 +34,11 @@ func (r *programReader) join() Join {
 	return j
 }
 
-func appendOptional(dst []byte, e expr.Expr) []byte {
+func appendOptional(ctx context.Context, dst []byte, e expr.Expr) []byte {
 	if e == nil {
 		return append(dst, 0)
 	}
-	return appendExpr(append(dst, 1), e)
+	return appendExpr(ctx, append(dst, 1), e)
 }
 
 func (r *programReader) optional() expr.Expr {

@@ -35,30 +35,33 @@ const (
 
 // EncodeProgram encodes a program. An empty program, and nil, are no bytes.
 // Equal programs have equal encodings.
-func EncodeProgram(p *Program) []byte { return AppendProgram(nil, p) }
+func EncodeProgram(p *Program) []byte { return EncodeProgramWithin(context.Background(), p) }
 
-// AppendProgram is EncodeProgram behind dst.
-func AppendProgram(dst []byte, p *Program) []byte {
+// EncodeProgramWithin is EncodeProgram for what may be large. Where ctx has ended, what it returns means nothing.
+func EncodeProgramWithin(ctx context.Context, p *Program) (dst []byte) {
 	if p == nil {
 		return dst
 	}
 	if p.Filter != nil {
-		dst = appendExpr(append(dst, partFilter), p.Filter)
+		dst = appendExpr(ctx, append(dst, partFilter), p.Filter)
 	}
 	for _, s := range p.Set {
 		dst = appendUint(append(dst, partSet), uint64(s.Column))
-		dst = appendExpr(dst, s.Value)
+		dst = appendExpr(ctx, dst, s.Value)
 	}
 	if p.ConflictFilter != nil {
-		dst = appendExpr(append(dst, partConflictFilter), p.ConflictFilter)
+		dst = appendExpr(ctx, append(dst, partConflictFilter), p.ConflictFilter)
 	}
 	for _, e := range p.Project {
-		dst = appendExpr(append(dst, partProject), e)
+		dst = appendExpr(ctx, append(dst, partProject), e)
 	}
 	for _, e := range p.GroupBy {
-		dst = appendExpr(append(dst, partGroupBy), e)
+		dst = appendExpr(ctx, append(dst, partGroupBy), e)
 	}
 	for _, a := range p.Aggregates {
+		if ctx.Err() != nil {
+			return dst
+		}
 		dst = appendString(append(dst, partAggregate), expr.AppendAggregate(nil, a))
 	}
 	for _, o := range p.OrderBy {
@@ -77,13 +80,13 @@ func AppendProgram(dst []byte, p *Program) []byte {
 			flags, name = flags|checkView, c.View
 		}
 		dst = appendString(append(dst, partCheck, flags), name)
-		dst = appendExpr(dst, c.Cond)
+		dst = appendExpr(ctx, dst, c.Cond)
 	}
 	if p.Beside {
 		dst = append(dst, partBeside)
 	}
 	for i := range p.Joins {
-		dst = appendJoin(append(dst, partJoin), &p.Joins[i])
+		dst = appendJoin(ctx, append(dst, partJoin), &p.Joins[i])
 	}
 	return dst
 }
@@ -158,8 +161,12 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, e
 	return p, r.size, nil
 }
 
-func appendExpr(dst []byte, e expr.Expr) []byte {
-	return appendString(dst, expr.Append(nil, e))
+func appendExpr(ctx context.Context, dst []byte, e expr.Expr) []byte {
+	const nodeBytes = 12 // encoded, about
+	if ctx.Err() != nil {
+		return dst
+	}
+	return appendString(dst, expr.AppendWithin(ctx, make([]byte, 0, nodeBytes*expr.Size(e)), e))
 }
 
 // programReader reads a program.
@@ -183,12 +190,12 @@ func (r *programReader) expr() expr.Expr {
 	return e
 }
 
-func (r *reader) aggregate() *expr.Aggregate {
+func (r *programReader) aggregate() *expr.Aggregate {
 	b := r.take(r.uint())
 	if r.err != nil {
 		return nil
 	}
-	a, rest, err := expr.DecodeAggregate(b)
+	a, rest, err := expr.DecodeAggregate(r.ctx, b)
 	if err != nil {
 		r.fail("aggregate: " + err.Error())
 		return nil

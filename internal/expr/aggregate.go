@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"encoding/binary"
 	"strings"
 
@@ -258,8 +259,8 @@ func AppendAggregate(dst []byte, a *Aggregate) []byte {
 }
 
 // DecodeAggregate is the inverse of AppendAggregate; it returns what follows.
-func DecodeAggregate(b []byte) (*Aggregate, []byte, error) {
-	r := &reader{b: b}
+func DecodeAggregate(ctx context.Context, b []byte) (*Aggregate, []byte, error) {
+	r := &reader{b: b, ctx: ctx}
 	id := r.uint()
 	a := &Aggregate{Typ: r.typ(), Distinct: r.byte() == 1}
 	c, fn := aggregateByID(uint32(id))

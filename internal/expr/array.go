@@ -16,6 +16,7 @@ type In struct {
 	Eq   *Overload
 	Not  bool
 
+	all []Expr // Left and List
 	ext extent
 	eq  *Call
 	set *constSet // of List, where that is possible
@@ -52,7 +53,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 		}
 		return NewNot(e)
 	}
-	types := []datum.Type{left.Type()}
+	types := append(make([]datum.Type, 0, 1+len(list)), left.Type())
 	for _, e := range list {
 		types = append(types, e.Type())
 	}
@@ -89,7 +90,8 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 
 func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not bool) (Expr, error) {
 	var err error
-	list = append([]Expr(nil), list...)
+	all := append([]Expr{left}, list...)
+	list = all[1:]
 	for i := range list {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -111,11 +113,14 @@ func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not 
 			return nil, err
 		}
 	}
-	return makeIn(fn, args[0], list, not)
+	all[0] = args[0]
+	return makeIn(fn, all, not)
 }
 
-func makeIn(eq *Overload, left Expr, list []Expr, not bool) (Expr, error) {
-	e := &In{Left: left, List: list, Eq: eq, Not: not, set: newConstSet(left.Type(), list)}
+// makeIn keeps all, which is the left side and the list.
+func makeIn(eq *Overload, all []Expr, not bool) (Expr, error) {
+	left, list := all[0], all[1:]
+	e := &In{Left: left, List: list, Eq: eq, Not: not, all: all, set: newConstSet(left.Type(), list)}
 	right := left.Type()
 	if len(list) > 0 {
 		right = list[0].Type()
@@ -306,7 +311,10 @@ func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
 	list := make([]datum.Datum, len(e.Elems))
 	for i, x := range e.Elems {
 		var err error
-		if list[i], err = x.Eval(env); err != nil {
+		if list[i], err = x.Eval(env); err == nil {
+			err = env.interruptedAt(i)
+		}
+		if err != nil {
 			return datum.Datum{}, err
 		}
 	}
@@ -376,7 +384,7 @@ func stack(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
 	return datum.NewArrayDims(elem, dims, elems), nil
 }
 
-func (e *In) children() []Expr        { return append([]Expr{e.Left}, e.List...) }
+func (e *In) children() []Expr        { return e.all }
 func (e *AnyAll) children() []Expr    { return []Expr{e.Left, e.Array} }
 func (e *ArrayExpr) children() []Expr { return e.Elems }
 
@@ -384,7 +392,7 @@ func (e *In) extent() extent        { return e.ext }
 func (e *AnyAll) extent() extent    { return e.ext }
 func (e *ArrayExpr) extent() extent { return e.ext }
 
-func (e *In) with(c []Expr) (Expr, error) { return makeIn(e.Eq, c[0], c[1:], e.Not) }
+func (e *In) with(c []Expr) (Expr, error) { return makeIn(e.Eq, c, e.Not) }
 func (e *AnyAll) with(c []Expr) (Expr, error) {
 	return makeAnyAll(e.Fn, e.Op, c[0], c[1], e.All)
 }

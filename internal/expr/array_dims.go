@@ -107,6 +107,9 @@ func arrayFill(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	for len(list) < int(size) {
+		if err := env.interruptedAt(len(list)); err != nil {
+			return datum.Datum{}, err
+		}
 		list = append(list, a[0])
 	}
 	return datum.NewArrayDims(elem, dims, list), nil

@@ -54,6 +54,9 @@ func (e *Env) checkArray(v *datum.Datum) error {
 		if size > MaxValueBytes {
 			return arrayTooLarge()
 		}
+		if err := e.interruptedAt(i); err != nil {
+			return err
+		}
 	}
 	return e.Spend(int64(len(elems)) * 4)
 }

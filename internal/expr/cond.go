@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
@@ -11,6 +13,7 @@ type Case struct {
 	Whens   []When
 	Else    Expr
 	Typ     datum.Type
+	all     []Expr // its children
 	ext     extent
 }
 
@@ -51,6 +54,11 @@ type MinMax struct {
 // NewCase makes a CASE. With an operand the conditions of whens are the values
 // to compare it with. A nil otherwise means ELSE NULL.
 func NewCase(operand Expr, whens []When, otherwise Expr) (Expr, error) {
+	return NewCaseWithin(context.Background(), operand, whens, otherwise)
+}
+
+// NewCaseWithin is NewCase for what may be long: it ends with ctx.
+func NewCaseWithin(ctx context.Context, operand Expr, whens []When, otherwise Expr) (Expr, error) {
 	if otherwise == nil {
 		otherwise = NewNull()
 	}
@@ -64,6 +72,9 @@ func NewCase(operand Expr, whens []When, otherwise Expr) (Expr, error) {
 		}
 	}
 	for i, w := range whens {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		if operand != nil {
 			w.Cond, err = NewOperator("=", newCaseTest(operand.Type()), w.Cond)
 		} else {
@@ -86,8 +97,15 @@ func NewCase(operand Expr, whens []When, otherwise Expr) (Expr, error) {
 }
 
 func makeCase(operand Expr, whens []When, otherwise Expr, t datum.Type) (Expr, error) {
-	e := &Case{Operand: operand, Whens: whens, Else: otherwise, Typ: t}
-	d, err := below(e.children()...)
+	all := make([]Expr, 0, 2*len(whens)+2)
+	if operand != nil {
+		all = append(all, operand)
+	}
+	for _, w := range whens {
+		all = append(all, w.Cond, w.Then)
+	}
+	e := &Case{Operand: operand, Whens: whens, Else: otherwise, Typ: t, all: append(all, otherwise)}
+	d, err := below(e.all...)
 	e.ext = d
 	return e, err
 }
@@ -261,16 +279,7 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 	return best, nil
 }
 
-func (e *Case) children() []Expr {
-	list := make([]Expr, 0, 2*len(e.Whens)+2)
-	if e.Operand != nil {
-		list = append(list, e.Operand)
-	}
-	for _, w := range e.Whens {
-		list = append(list, w.Cond, w.Then)
-	}
-	return append(list, e.Else)
-}
+func (e *Case) children() []Expr     { return e.all }
 func (*CaseTest) children() []Expr   { return nil }
 func (e *Coalesce) children() []Expr { return e.Args }
 func (e *NullIf) children() []Expr   { return []Expr{e.Left, e.Right} }

@@ -18,6 +18,9 @@ type valueSet struct {
 func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, error) {
 	s := &valueSet{values: make([]datum.Datum, 0, n)}
 	for i := range n {
+		if err := env.interruptedAt(i); err != nil {
+			return nil, err
+		}
 		if v := value(i); v.IsNull() {
 			s.null = true
 		} else {

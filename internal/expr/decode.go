@@ -199,12 +199,15 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 	case tagIn:
 		not, fn := r.byte() == 1, r.function()
 		return some(func(k []Expr) (Expr, error) {
-			for _, e := range k[1:] {
+			for i, e := range k[1:] {
+				if i > 0 && e.Type() == k[i].Type() {
+					continue
+				}
 				if err := pair(fn, k[0], e); err != nil {
 					return nil, err
 				}
 			}
-			return makeIn(fn, k[0], k[1:], not)
+			return makeIn(fn, k, not)
 		})
 	case tagAnyAll:
 		all, fn := r.byte() == 1, r.function()

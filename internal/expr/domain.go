@@ -31,6 +31,8 @@ func NewDomain(arg Expr, oid uint32, checks []DomainCheck) (Expr, error) {
 		parts = append(parts, c.Cond)
 	}
 	d, err := below(parts...)
+	own, _ := below(arg)
+	d.traits = own.traits // the conditions are no children
 	return &Domain{Arg: arg, OID: oid, Checks: checks, ext: d}, err
 }
 

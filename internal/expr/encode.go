@@ -47,7 +47,10 @@ const MaxNodes = 1 << 20
 
 // Append appends the encoding of an expression. It depends on the expression
 // alone; Equal expressions have equal bytes. Nil is encoded too.
-func Append(dst []byte, e Expr) []byte {
+func Append(dst []byte, e Expr) []byte { return AppendWithin(context.Background(), dst, e) }
+
+// AppendWithin is Append for what may be large. Where ctx has ended, what it returns means nothing.
+func AppendWithin(ctx context.Context, dst []byte, e Expr) []byte {
 	if e == nil {
 		return append(dst, 0)
 	}
@@ -55,7 +58,10 @@ func Append(dst []byte, e Expr) []byte {
 	kids := e.children()
 	dst = binary.AppendUvarint(dst, uint64(len(kids)))
 	for _, c := range kids {
-		dst = Append(dst, c)
+		piece := len(dst) / pieceBytes
+		if dst = AppendWithin(ctx, dst, c); len(dst)/pieceBytes > piece && ctx.Err() != nil {
+			break
+		}
 	}
 	return dst
 }

@@ -176,8 +176,10 @@ func (*Param) extent() extent  { return leafExtent }
 // extent is how deep an expression is, and how many nodes it has. A part that stands in it twice counts twice: who
 // walks the expression meets it twice.
 type extent struct {
-	depth, nodes int32
-	constants    int64 // what large ones count for, in nodes
+	depth     int16
+	traits    traits // of what is below the node, and whether it is foldable itself
+	nodes     int32
+	constants int64 // what large ones count for, in nodes
 }
 
 var leafExtent = extent{depth: 1, nodes: 1}
@@ -197,8 +199,12 @@ func Size(e Expr) int {
 
 // below is the extent of a node over the given children.
 func below(children ...Expr) (extent, error) {
-	depth, nodes, constants := int32(0), 1, int64(0)
+	depth, nodes, constants := int16(0), 1, int64(0)
+	all, foldable := traits(0), hasFoldable
 	for _, c := range children {
+		if _, constant := c.(*Const); !constant {
+			all, foldable = all|traitsOf(c), 0
+		}
 		if c != nil {
 			x := c.extent()
 			depth, nodes, constants = max(depth, x.depth), nodes+int(x.nodes), constants+x.constants
@@ -211,7 +217,7 @@ func below(children ...Expr) (extent, error) {
 	case nodes > MaxNodes:
 		return extent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression may have %d parts.", MaxNodes)
 	}
-	return extent{depth: depth + 1, nodes: int32(nodes), constants: constants}, nil
+	return extent{depth: depth + 1, traits: all | foldable, nodes: int32(nodes), constants: constants}, nil
 }
 
 // EvalBool evaluates a condition as WHERE and CHECK's violations need it: the

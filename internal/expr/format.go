@@ -7,10 +7,20 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Format writes an expression as PostgreSQL's pg_get_expr would: for EXPLAIN and
-// for the texts of DEFAULT and CHECK. It can be parsed again.
+// Format writes an expression as PostgreSQL's pg_get_expr would: for
+// the texts of DEFAULT and CHECK. It can be parsed again.
 func Format(e Expr) string {
 	p := &printer{}
+	p.expr(e)
+	return p.b.String()
+}
+
+// excerptBytes is about how long an Excerpt is at most.
+const excerptBytes = 64 << 10
+
+// Excerpt is Format for people: what is too long to be read ends with "...".
+func Excerpt(e Expr) string {
+	p := &printer{excerpt: true}
 	p.expr(e)
 	return p.b.String()
 }
@@ -37,6 +47,7 @@ func written(e Expr) Expr {
 type printer struct {
 	b                  strings.Builder
 	definition, pretty bool
+	excerpt, cut       bool        // it may be cut, and has been
 	names              datum.Names // nil: types that users have made are numbers
 }
 
@@ -67,6 +78,9 @@ func (p *printer) operand(e, in Expr) {
 
 func (p *printer) operands(list []Expr, between string, in Expr) {
 	for i, e := range list {
+		if p.cut {
+			return
+		}
 		if i > 0 {
 			p.put(between)
 		}
@@ -126,6 +140,9 @@ func strength(c *Call) int {
 }
 
 func (p *printer) put(parts ...string) {
+	if p.cut {
+		return
+	}
 	for _, s := range parts {
 		p.b.WriteString(s)
 	}
@@ -136,11 +153,20 @@ func (p *printer) expr(e Expr) {
 		p.put("NULL")
 		return
 	}
-	e.format(p)
+	if p.excerpt && !p.cut && (p.b.Len() > excerptBytes || isConst(e) && Size(e) > excerptBytes/constantBytes) {
+		p.put("...")
+		p.cut = true
+	}
+	if !p.cut {
+		e.format(p)
+	}
 }
 
 func (p *printer) list(list []Expr, between string) {
 	for i, e := range list {
+		if p.cut {
+			return
+		}
 		if i > 0 {
 			p.put(between)
 		}

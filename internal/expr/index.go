@@ -3,13 +3,13 @@ package expr
 // Index finds expressions that are equal to known ones. The zero value is ready for use.
 type Index struct {
 	places map[string]int // by encoding
-	depths map[int32]bool // of the known ones: others need not be encoded
+	depths map[int16]bool // of the known ones: others need not be encoded
 }
 
 // Add makes an expression known under a place.
 func (x *Index) Add(e Expr, place int) {
 	if x.places == nil {
-		x.places, x.depths = map[string]int{}, map[int32]bool{}
+		x.places, x.depths = map[string]int{}, map[int16]bool{}
 	}
 	x.places[string(Append(nil, e))] = place
 	x.depths[e.extent().depth] = true

@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -75,6 +77,9 @@ func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, ext
 	ext, err := below(list...)
 	if err != nil {
 		return nil, extent{}, err
+	}
+	if slices.ContainsFunc(list, isConst) { // see foldLogic
+		ext.traits |= hasFoldable
 	}
 	return list, ext, nil
 }

@@ -266,3 +266,11 @@ func (w *writer) spend(units int64) {
 		w.err = w.env.Spend(units)
 	}
 }
+
+// interruptedAt is Interrupt's error at every 1024th step of a loop that spends nothing.
+func (e *Env) interruptedAt(step int) error {
+	if step%1024 != 1023 {
+		return nil
+	}
+	return e.interrupted()
+}

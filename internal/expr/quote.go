@@ -1,7 +1,9 @@
 package expr
 
 import (
+	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -31,16 +33,14 @@ func CutIdent(text, separator string) (name, rest string, ok bool) {
 		}
 		return strings.ToLower(text[:n]), strings.TrimSpace(text[n:]), n > 0
 	}
-	for {
-		before, after, closed := strings.Cut(quoted, `"`)
-		if !closed {
+	for end := 0; ; end += 2 {
+		n := strings.IndexByte(quoted[end:], '"')
+		if n < 0 {
 			return "", "", false
 		}
-		name += before
-		if quoted, isQuoted = strings.CutPrefix(after, `"`); !isQuoted {
-			return name, strings.TrimSpace(after), true
+		if end += n; !strings.HasPrefix(quoted[end:], `""`) {
+			return strings.ReplaceAll(quoted[:end], `""`, `"`), strings.TrimSpace(quoted[end+1:]), true
 		}
-		name += `"`
 	}
 }
 
@@ -112,9 +112,14 @@ func quoteNullable(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 // reserved tells PostgreSQL's keywords that cannot be bare column names, and
 // those that quote_ident quotes beside them.
 func reserved(s string) bool {
-	const words = " all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case cast char character check coalesce collate collation column concurrently constraint create cross current_catalog current_date current_role current_schema current_time current_timestamp current_user dec decimal default deferrable desc distinct do else end except exists extract false fetch float for foreign freeze from full grant greatest group grouping having ilike in initially inner inout int integer intersect interval into is isnull join lateral leading least left like limit localtime localtimestamp national natural nchar none normalize not notnull null nullif numeric offset on only or order out outer overlaps overlay placing position precision primary real references returning right row select session_user setof similar smallint some substring symmetric table tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable "
-	return strings.Contains(words, " "+s+" ")
+	_, found := slices.BinarySearch(reservedWords(), s)
+	return found
 }
+
+var reservedWords = sync.OnceValue(func() []string {
+	const words = " all analyse analyze and any array as asc asymmetric authorization between bigint binary bit boolean both case cast char character check coalesce collate collation column concurrently constraint create cross current_catalog current_date current_role current_schema current_time current_timestamp current_user dec decimal default deferrable desc distinct do else end except exists extract false fetch float for foreign freeze from full grant greatest group grouping having ilike in initially inner inout int integer intersect interval into is isnull join lateral leading least left like limit localtime localtimestamp national natural nchar none normalize not notnull null nullif numeric offset on only or order out outer overlaps overlay placing position precision primary real references returning right row select session_user setof similar smallint some substring symmetric table tablesample then time timestamp to trailing treat trim true union unique user using values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable "
+	return slices.Sorted(strings.FieldsSeq(words))
+})
 
 // cutBytes cuts a text to at most n bytes, at a character's border.
 func cutBytes(s string, n int) string {

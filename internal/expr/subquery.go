@@ -27,18 +27,6 @@ func NewSubquery(number int, t datum.Type, args ...Expr) (*Subquery, error) {
 	return &Subquery{Number: number, Args: args, Typ: t, ext: d}, err
 }
 
-// HasSubquery reports whether an expression can be evaluated by the coordinator alone, since
-// a query is in it.
-func HasSubquery(e Expr) bool {
-	found := false
-	Walk(e, func(e Expr) bool {
-		_, ok := e.(*Subquery)
-		found = found || ok
-		return !found
-	})
-	return found
-}
-
 // Type returns the type of the value.
 func (e *Subquery) Type() datum.Type { return e.Typ }
 

@@ -18,14 +18,17 @@ func Walk(e Expr, visit func(Expr) bool) {
 
 // Rewrite replaces nodes, children first. change gets each node over its changed
 // children and returns what stands in its place; it must keep the type.
-func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) {
-	if e == nil {
-		return nil, nil
+func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) { return rewrite(e, 0, change) }
+
+// rewrite is Rewrite of the parts that have one of some traits; 0: of all.
+func rewrite(e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
+	if e == nil || only != 0 && !has(e, only) {
+		return e, nil
 	}
 	kids := e.children()
 	var fresh []Expr
 	for i, c := range kids {
-		n, err := Rewrite(c, change)
+		n, err := rewrite(c, only, change)
 		if err != nil {
 			return nil, err
 		}
@@ -47,12 +50,17 @@ func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) {
 
 // Columns adds the indexes of the columns that an expression reads to a set.
 func Columns(e Expr, into map[int]bool) {
-	Walk(e, func(e Expr) bool {
-		if c, ok := e.(*Column); ok {
-			into[c.Index] = true
+	switch e := e.(type) {
+	case nil, *Const:
+	case *Column:
+		into[e.Index] = true
+	default:
+		if e.extent().traits&hasColumn != 0 {
+			for _, c := range e.children() {
+				Columns(c, into)
+			}
 		}
-		return true
-	})
+	}
 }
 
 // Same reports whether two expressions are the same expression of the same type.
@@ -70,51 +78,14 @@ func ColumnLabel(e Expr) string {
 	return "input"
 }
 
-// HasColumns reports whether an expression reads the row.
-func HasColumns(e Expr) bool {
-	found := false
-	Walk(e, func(e Expr) bool {
-		_, ok := e.(*Column)
-		found = found || ok
-		return !found
-	})
-	return found
-}
-
-// HasParams reports whether an expression reads parameters.
-func HasParams(e Expr) bool {
-	found := false
-	Walk(e, func(e Expr) bool {
-		_, ok := e.(*Param)
-		found = found || ok
-		return !found
-	})
-	return found
-}
-
 // MapColumns gives columns other indexes.
 func MapColumns(e Expr, index func(int) int) (Expr, error) {
-	return Rewrite(e, func(e Expr) (Expr, error) {
+	return rewrite(e, hasColumn, func(e Expr) (Expr, error) {
 		if c, ok := e.(*Column); ok {
 			return c.At(index(c.Index)), nil
 		}
 		return e, nil
 	})
-}
-
-// VolatilityOf is the highest volatility of the functions and casts in an
-// expression.
-func VolatilityOf(e Expr) Volatility {
-	v := Immutable
-	Walk(e, func(e Expr) bool {
-		v = max(v, nodeVolatility(e))
-		switch e.(type) {
-		case *Between, *RowIn: // theirs is that of all that is in them
-			return false
-		}
-		return v != Volatile
-	})
-	return v
 }
 
 func nodeVolatility(e Expr) Volatility {
@@ -188,8 +159,7 @@ type Folder struct {
 	// Made is about the memory of the constants that were made.
 	Made int64
 
-	env   Env
-	steps int
+	env Env
 }
 
 // foldWork is what folding may cost.
@@ -208,15 +178,11 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 	if !env.limited {
 		env.LimitWork(foldWork)
 	}
-	return Rewrite(e, func(e Expr) (Expr, error) {
-		if f.steps++; f.steps&1023 == 0 && f.Interrupt != nil {
+	return rewrite(e, hasFoldable, func(e Expr) (Expr, error) {
+		if f.Interrupt != nil {
 			if err := f.Interrupt.Err(); err != nil {
 				return nil, err
 			}
-		}
-		switch e.(type) {
-		case *Const, *Column, *Param, *CaseTest:
-			return e, nil
 		}
 		if nodeVolatility(e) != Immutable || e.Type() == datum.Unknown {
 			return e, nil
@@ -273,68 +239,25 @@ func foldLogic(e Expr) (Expr, error) {
 // columns; 0A000 for a session function that does, or that must be called for
 // each row (nextval).
 func HideSession(e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
-	if e == nil {
-		return nil, nil
-	}
-	h := hider{hideable: map[Expr]bool{}, param: param}
-	h.look(e)
-	return h.hide(e)
-}
-
-// hider hides parts of one expression.
-type hider struct {
-	// hideable has the parts that are not immutable: whether they have one value per statement.
-	hideable map[Expr]bool
-	param    func(Expr) (Expr, error)
-}
-
-// look finds out about an expression and what is below it, each part once.
-func (h *hider) look(e Expr) (v Volatility, once bool) {
-	if e == nil { // a slice without a bound
-		return Immutable, true
-	}
-	v, once = nodeVolatility(e), true
-	switch e := e.(type) {
-	case *Column, *CaseTest:
-		once = false
-	case *Param:
-		once = !e.Outer
-	case *Call:
-		if e.Fn.Volatility == Volatile && !(e.Fn.Session && oncePerStatement(e.Fn.ID)) {
-			once = false
-		}
-	}
-	for _, c := range e.children() {
-		below, o := h.look(c)
-		v, once = max(v, below), once && o
-	}
-	if v != Immutable {
-		h.hideable[e] = once
-	}
-	return v, once
-}
-
-func (h *hider) hide(e Expr) (Expr, error) {
-	once, there := h.hideable[e]
-	if !there {
+	switch t := traitsOf(e); {
+	case t&(hasStable|hasVolatile) == 0:
 		return e, nil
-	}
-	if once {
-		return h.param(e)
+	case t&hasPerRow == 0:
+		return param(e)
 	}
 	if c, ok := e.(*Call); ok && c.Fn.Session {
 		return nil, pgerror.NotSupported("function %s in a place where it is evaluated for each row",
 			signature(c.Fn.Name, c.Fn.Args))
 	}
 	if c, ok := e.(*Cast); ok && c.Typ.IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
-		arg, err := h.hide(c.Arg)
+		arg, err := HideSession(c.Arg, param)
 		if err == nil {
 			arg, err = Coerce(arg, datum.Text, Explicit)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return labelled(arg, c.Typ, h.param)
+		return labelled(arg, c.Typ, param)
 	}
 	if c, ok := e.(*Cast); ok && ofCatalog(c.Arg.Type(), c.Typ) {
 		return nil, pgerror.NotSupported("a cast from %s to %s in a place where it is evaluated for each row", c.Arg.Type(), c.Typ)
@@ -343,7 +266,7 @@ func (h *hider) hide(e Expr) (Expr, error) {
 	fresh := make([]Expr, len(kids))
 	for i, c := range kids {
 		var err error
-		if fresh[i], err = h.hide(c); err != nil {
+		if fresh[i], err = HideSession(c, param); err != nil {
 			return nil, err
 		}
 	}
@@ -351,54 +274,4 @@ func (h *hider) hide(e Expr) (Expr, error) {
 		return e, nil
 	}
 	return e.with(fresh)
-}
-
-// NeedsSessionByRow reports whether the session has to evaluate a part of an expression for each row: what
-// HideSession refuses.
-func NeedsSessionByRow(e Expr) bool {
-	of := func(e Expr) bool {
-		c, ok := e.(*Call)
-		cast, isCast := e.(*Cast)
-		return ok && c.Fn.Session || isCast && !cast.Typ.IsEnum() && ofCatalog(cast.Arg.Type(), cast.Typ)
-	}
-	found := false
-	Walk(e, func(e Expr) bool {
-		found = found || of(e)
-		return !found
-	})
-	if !found {
-		return false
-	}
-	h := hider{hideable: map[Expr]bool{}}
-	h.look(e)
-	for part, once := range h.hideable {
-		if !once && of(part) {
-			return true
-		}
-	}
-	return false
-}
-
-// AsksSession reports whether an expression calls a function of the session that may have another value
-// for each row: nextval.
-func AsksSession(e Expr) bool {
-	found := false
-	Walk(e, func(e Expr) bool {
-		c, ok := e.(*Call)
-		found = found || ok && c.Fn.Session && c.Fn.Volatility == Volatile && !oncePerStatement(c.Fn.ID)
-		return !found
-	})
-	return found
-}
-
-// NeedsSession reports whether an expression calls a function that only
-// Env.Session can answer.
-func NeedsSession(e Expr) bool {
-	found := false
-	Walk(e, func(e Expr) bool {
-		c, ok := e.(*Call)
-		found = found || ok && c.Fn.Session
-		return !found
-	})
-	return found
 }

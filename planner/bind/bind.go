@@ -323,10 +323,9 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	b.hidden = append(b.hidden, b.optimizer.Number(queried, len(b.params.Types())+len(b.hidden))...)
 	for _, prog := range b.optimizer.Programs {
-		if err := b.Interrupted(); err != nil {
+		if err := b.encode(prog); err != nil {
 			return err
 		}
-		encode(prog)
 	}
 	p.Params, p.Places, p.Inputs = b.params.Types(), b.params.Places(), b.params.Inputs()
 	p.Tables, p.Needs, p.Schemas, p.Passed, p.Definitions = b.tables, b.needs, b.schemas, b.Passed, b.definitions

@@ -53,8 +53,8 @@ func (b *Binder) rows(n ast.Expr, op string, l, r *ast.Row, p *Clause) (expr.Exp
 	return x, blame(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
 }
 
-func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, make func(...expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
-	list := []expr.Expr{}
+func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join func(...expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+	list := make([]expr.Expr, 0, len(args))
 	for _, a := range args {
 		x, err := b.Condition(a, what, p)
 		if err != nil {
@@ -62,7 +62,7 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, make
 		}
 		list = append(list, x)
 	}
-	x, err := make(list...)
+	x, err := join(list...)
 	return x, At(err, n)
 }
 
@@ -247,8 +247,8 @@ func (b *Binder) caseExpr(e *ast.Case, p *Clause) (expr.Expr, error) {
 		}
 	}
 	whens := make([]expr.When, len(e.Whens))
-	var parts, results []ast.Expr
-	var types []datum.Type
+	parts, results := make([]ast.Expr, 0, 2*len(whens)+1), make([]ast.Expr, 0, len(whens)+1)
+	types := make([]datum.Type, 0, len(whens)+1)
 	for i, w := range e.Whens {
 		if operand != nil {
 			whens[i].Cond, err = b.Expr(w.Cond, p)
@@ -271,7 +271,7 @@ func (b *Binder) caseExpr(e *ast.Case, p *Clause) (expr.Expr, error) {
 		parts = append(parts, e.Else)
 		results, types = append(results, e.Else), append(types, otherwise.Type())
 	}
-	x, err := expr.NewCase(operand, whens, otherwise)
+	x, err := expr.NewCaseWithin(b.Context, operand, whens, otherwise)
 	return x, blame(unmatched(err, types, results), e, parts)
 }
 

@@ -7,10 +7,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// maxSentSize bounds the expr.Size of what partitions evaluate: 128 MB of constants, twice the longest statement.
+// One that is compared with each element of a list is sent with each.
+const maxSentSize = 2 << 20
+
 // hide makes a program one that partitions can run: what needs the session becomes hidden
 // parameters.
 func (b *Binder) hide(p *plan.Program) error {
 	fold := func(e expr.Expr) (expr.Expr, error) {
+		if expr.Size(e) > maxSentSize {
+			return nil, pgerror.New("54001", "statement is too complex").WithHint("It repeats long constants too often.")
+		}
 		if err := b.growByNodes(expr.Size(e)); err != nil {
 			return nil, err
 		}
@@ -30,10 +37,11 @@ func (b *Binder) hide(p *plan.Program) error {
 }
 
 // encode encodes a program, whose parameters have their final places.
-func encode(p *plan.Program) {
-	if encoded := command.EncodeProgram(&p.Program); len(encoded) > 0 {
+func (b *Binder) encode(p *plan.Program) error {
+	if encoded := command.EncodeProgramWithin(b.Context, &p.Program); len(encoded) > 0 {
 		p.Encoded = encoded
 	}
+	return b.Interrupted()
 }
 
 func (b *Binder) hideExpr(e expr.Expr) (expr.Expr, error) {
@@ -44,7 +52,7 @@ func (b *Binder) hideExpr(e expr.Expr) (expr.Expr, error) {
 			b.hidden = append(b.hidden, plan.Hidden{Expr: part, Type: part.Type()})
 			b.hiddenAt.Add(part, i)
 		}
-		return expr.NewParam(len(b.params.Types())+i, part.Type()), nil
+		return expr.NewParam(len(b.params.Types())+i, part.Type()), b.Interrupted()
 	})
 	if err == nil && expr.HasSubquery(e) {
 		err = pgerror.NotSupported("a subquery that depends on the row, in a statement that changes data")

@@ -70,7 +70,7 @@ func (x *explainer) insert(r *Insert) *node {
 		}
 		n.say("Set", setList(set, func(i int) string { return r.Table.Columns[i].Name }))
 		if where != nil {
-			n.say("Conflict Filter", expr.Format(where))
+			n.say("Conflict Filter", expr.Excerpt(where))
 		}
 	}
 	if r.Conflict != command.ConflictFails {
@@ -161,7 +161,7 @@ func (x *explainer) apart() (list []*node) {
 			n.label = fmt.Sprintf("InitPlan %d", i+1)
 		}
 		if s.Test != nil {
-			n.say("Test", expr.Format(s.Test))
+			n.say("Test", expr.Excerpt(s.Test))
 		}
 		list = append(list, n)
 	}

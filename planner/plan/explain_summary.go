@@ -80,7 +80,7 @@ func (p *Plan) types(say func(name string, value any)) {
 		if h.Expr == nil {
 			say(name, "changes with outer rows, "+h.Type.String())
 		} else {
-			say(name, expr.Format(h.Expr))
+			say(name, expr.Excerpt(h.Expr))
 		}
 	}
 	if p.Columns != nil {

@@ -93,7 +93,7 @@ func (x *explainer) stage(s Stage) *node {
 		if n.has("Filter") {
 			n = over("Result", s, n)
 		}
-		n.say("Filter", expr.Format(s.Cond))
+		n.say("Filter", expr.Excerpt(s.Cond))
 		n.rows, n.stage = max(n.rows*Passes(s.Cond), 1), s
 		return n
 	case *Project:
@@ -314,14 +314,14 @@ func (x *explainer) join(s *Join) *node {
 		n.works(left.rows+right.rows, false)
 		n.say("Hash Cond", pairs(s.LeftKeys, s.RightKeys))
 		if f := s.Filter; f != nil {
-			n.say("Bloom Filter", expr.Format(f.Param)+" of "+expr.Format(s.RightKeys[f.Key]))
+			n.say("Bloom Filter", expr.Excerpt(f.Param)+" of "+expr.Excerpt(s.RightKeys[f.Key]))
 		}
 	default:
 		n.rows = left.rows * right.rows
 		n.works(n.rows, false)
 	}
 	if f := s.RightFilter; f != nil {
-		n.say("Bloom Filter", expr.Format(f.Param)+" of "+expr.Format(s.LeftKeys[f.Key]))
+		n.say("Bloom Filter", expr.Excerpt(f.Param)+" of "+expr.Excerpt(s.LeftKeys[f.Key]))
 	}
 	n.joins(s.Kind, s.Cond)
 	x.estimated(n, s)
@@ -345,7 +345,7 @@ func (n *node) joins(kind JoinKind, cond expr.Expr) {
 		n.rows = max(n.inputs[0].rows/2, 1)
 	}
 	if cond != nil {
-		n.say("Join Filter", expr.Format(cond))
+		n.say("Join Filter", expr.Excerpt(cond))
 	}
 }
 
@@ -402,7 +402,7 @@ func (x *explainer) joinedThere(left *node, t *catalog.Table, j *command.Join) *
 	}
 	n.joins(j.Kind, j.Cond)
 	if j.Where != nil {
-		n.say("Filter", expr.Format(j.Where))
+		n.say("Filter", expr.Excerpt(j.Where))
 	}
 	n.say("Placement", "joined in the partitions")
 	return n
@@ -488,7 +488,7 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 		looked = min(looked, a.Lookup.FoundRows(all))
 	}
 	if p.Filter != nil {
-		n.say("Filter", expr.Format(p.Filter))
+		n.say("Filter", expr.Excerpt(p.Filter))
 		n.rows *= Passes(p.Filter)
 	}
 	n.rows = max(n.rows, 1)

@@ -17,12 +17,15 @@ func plural(n int, what string) string {
 	return strconv.Itoa(n) + " " + what + "s"
 }
 
+// maxShown is the expr.Size from which on a constant is left to expr.Excerpt.
+const maxShown = 1 << 10
+
 // show writes an expression; a constant that stands alone is written without its
 // type.
 func show(x expr.Expr) string {
 	c, ok := x.(*expr.Const)
-	if !ok {
-		return expr.Format(x)
+	if !ok || expr.Size(c) > maxShown {
+		return expr.Excerpt(x)
 	}
 	if c.Value.IsNull() {
 		return "NULL"
@@ -77,10 +80,10 @@ func label(s Stage, column int) string {
 	switch s := s.(type) {
 	case *Scan:
 		if column < len(s.Program.Project) {
-			return expr.Format(s.Program.Project[column])
+			return expr.Excerpt(s.Program.Project[column])
 		}
 	case *Project:
-		return expr.Format(s.Exprs[column])
+		return expr.Excerpt(s.Exprs[column])
 	case *Filter:
 		return label(s.Input, column)
 	case *Distinct:
@@ -124,10 +127,10 @@ func label(s Stage, column int) string {
 			return expr.FormatAggregate(s.Aggregates[column-s.GroupCount])
 		}
 		if column < len(s.Groups) {
-			return expr.Format(s.Groups[column])
+			return expr.Excerpt(s.Groups[column])
 		}
 		if scan, ok := s.Input.(*Scan); ok {
-			return expr.Format(scan.Program.GroupBy[column])
+			return expr.Excerpt(scan.Program.GroupBy[column])
 		}
 	}
 	return "column " + strconv.Itoa(column+1)

@@ -62,7 +62,7 @@ func largeProgram(t *testing.T, n int) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return command.AppendProgram(nil, &command.Program{Filter: filter})
+	return command.EncodeProgram(&command.Program{Filter: filter})
 }
 
 // Large programs take from the budget while they are used, once for all users, and what stays in the cache is bounded.

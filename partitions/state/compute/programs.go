@@ -44,8 +44,8 @@ type Program struct {
 	// Unsteady says that Filter does not give the same for the same object (random()).
 	// Who goes by what it accepts has read all objects.
 	Unsteady bool
-	// Nodes counts those of all that a Write evaluates; Bounded says that their cost is
-	// known (expr.Bounded).
+	// Bounded says that the cost of all that a Write evaluates is known (expr.Bounded); Nodes
+	// counts its nodes then.
 	Nodes   int
 	Bounded bool
 	bytes   int // about what it takes of memory, with its key in a Cache
@@ -73,7 +73,7 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	}
 	p.Bounded = len(b) <= MaxBoundedBytes && !p.Beside && len(p.Checks) == 0
 	weigh := func(e expr.Expr) {
-		if e != nil && ctx.Err() == nil {
+		if e != nil && p.Bounded {
 			nodes, ok := expr.Bounded(e)
 			p.Nodes, p.Bounded = p.Nodes+nodes, p.Bounded && ok
 		}
@@ -86,12 +86,14 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	for _, e := range p.Project {
 		weigh(e)
 	}
-	refer(p.Filter)
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	p.Unsteady = p.Filter != nil && expr.VolatilityOf(p.Filter) == expr.Volatile
+	p.Unsteady = expr.VolatilityOf(p.Filter) == expr.Volatile
 	p.Conditions = conditionsOf(p.Filter, p.Unsteady)
+	early := make(map[int]bool)
+	for _, c := range p.Conditions {
+		for _, column := range c.columns {
+			used[column], early[column] = true, true
+		}
+	}
 	for _, e := range p.Project {
 		refer(e)
 	}
@@ -128,10 +130,6 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 		}
 	}
 	p.Last, p.Passed, p.Decoded = p.Needed.End(), datum.Columns{}, p.Needed
-	early := make(map[int]bool)
-	if p.Filter != nil {
-		expr.Columns(p.Filter, early)
-	}
 	if columns := p.plainColumns(); columns != nil && len(p.OrderBy) > 0 && !p.KeyOrder {
 		p.Sorted = make([]int, len(p.OrderBy))
 		for i, o := range p.OrderBy {

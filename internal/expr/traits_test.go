@@ -1,0 +1,76 @@
+package expr
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// visited is a node that counts how often a walk has gone below it.
+type visited struct {
+	Expr
+	walks *int
+}
+
+func (v visited) children() []Expr { *v.walks++; return nil }
+
+// TestQuestionsNeedNoWalk: what planning asks of an expression again and again is known at its root.
+func TestQuestionsNeedNoWalk(t *testing.T) {
+	walks := 0
+	leaf := visited{NewColumn(0, datum.Bool, "b"), &walks}
+	x := must(NewNot(must(NewOr(leaf, leaf))))
+	if HasColumns(x) || HasParams(x) || HasSubquery(x) || NeedsSession(x) || AsksSession(x) || NeedsSessionByRow(x) ||
+		VolatilityOf(x) != Immutable || must(Fold(x)) != x || must(HideSession(x, nil)) != x || walks > 0 {
+		t.Errorf("%d walks", walks)
+	}
+}
+
+// TestLongExpressionsCanBeEnded: what is done for each of many arguments ends with its context, or is cut short.
+func TestLongExpressionsCanBeEnded(t *testing.T) {
+	const many = 50_000
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	n, one := NewColumn(0, datum.Int4, "n"), NewConst(datum.NewInt(1), datum.Int4)
+	list := slices.Repeat([]Expr{one}, many)
+	in := must(NewIn(t.Context(), n, list, false))
+	if part, all := len(AppendWithin(ended, nil, in)), len(Append(nil, in)); part > all/2 {
+		t.Errorf("%d of %d bytes were encoded", part, all)
+	}
+	if _, err := NewCaseWithin(ended, n, []When{{one, one}}, nil); err == nil {
+		t.Error("CASE was made")
+	}
+	if _, _, err := DecodeAggregate(ended, AppendAggregate(nil, must(NewAggregate("bool_or", false, []Expr{in}, nil, false, nil)))); err == nil {
+		t.Error("an aggregate was decoded")
+	}
+	if _, err := (&Folder{Interrupt: ended}).Fold(must(NewOperator("+", one, one))); err == nil {
+		t.Error("a sum was folded")
+	}
+	for _, x := range []Expr{in, NewString(strings.Repeat("x", 2*excerptBytes))} {
+		if text := Excerpt(x); len(text) > excerptBytes+100 || !strings.HasSuffix(text, "...") {
+			t.Errorf("an excerpt has %d bytes", len(text))
+		}
+	}
+}
+
+// TestQuotedNameIsNotCopiedForEachQuote: that would take hours for one of megabytes.
+func TestQuotedNameIsNotCopiedForEachQuote(t *testing.T) {
+	text := `"` + strings.Repeat(`a""`, 1000) + `" .b`
+	allocations := testing.AllocsPerRun(1, func() {
+		if name, rest, ok := CutIdent(text, "."); len(name) != 2000 || rest != ".b" || !ok {
+			t.Errorf("a name of %d bytes before %q", len(name), rest)
+		}
+	})
+	if allocations > 10 {
+		t.Errorf("%v allocations", allocations)
+	}
+}
