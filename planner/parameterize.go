@@ -259,6 +259,6 @@ func (s *Session) template(ctx context.Context, st *statement) *plan.Plan {
 	if err != nil || fenced(p) || len(p.Params) != len(t.declared) {
 		return nil
 	}
-	p.Normal = st.normalized()
+	p.Normal = st.normalized(ctx)
 	return p
 }

@@ -87,7 +87,7 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 				continue
 			}
 			if st.text != "" && !st.deferred && !st.sharesPlan() {
-				p.Normal = st.normalized()
+				p.Normal = st.normalized(ctx)
 				s.backend.plans.put(s.key(st), p)
 			}
 			st.snap = snap

@@ -254,7 +254,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 		p.run.s.fix() // a portal in the middle of its rows is not executed again
 	default:
 		p.run.s.record(&p.run, done.Tag, nil)
-		p.run.s.count(&p.run, done.Tag, p.took)
+		p.run.s.count(ctx, &p.run, done.Tag, p.took)
 		if before > 0 {
 			done.Tag = p.tagOf(p.run.count-before, done.Tag)
 		}

@@ -116,7 +116,7 @@ func (s *Session) query(ctx context.Context, st *statement, sink session.Sink) (
 	done, err := s.answer(ctx, r, sink)
 	s.record(r, done.Tag, err)
 	if err == nil {
-		s.count(r, done.Tag, s.backend.deps.Clock.Now().Sub(r.since))
+		s.count(ctx, r, done.Tag, s.backend.deps.Clock.Now().Sub(r.since))
 	}
 	return done, err
 }

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -17,19 +18,19 @@ import (
 )
 
 // normalized is what a statement is counted as. Its text is read for that once, or not at all where its plan was kept.
-func (st *statement) normalized() plan.Normal {
+func (st *statement) normalized(ctx context.Context) plan.Normal {
 	if st.normal.ID == 0 && st.plan != nil {
 		st.normal = st.plan.Normal
 	}
 	if st.normal.ID == 0 {
-		st.normal.Text, st.normal.ID = dialect.Normalize(st.text, usage.MaxText)
+		st.normal.Text, st.normal.ID = dialect.Normalize(ctx, st.text, usage.MaxText)
 	}
 	return st.normal
 }
 
 // count adds a statement that has succeeded to what ssmr.statements tells. EXECUTE counts as the statement that
 // it names.
-func (s *Session) count(r *running, tag string, took time.Duration) {
+func (s *Session) count(ctx context.Context, r *running, tag string, took time.Duration) {
 	switch r.st.tree.(type) {
 	case *ast.Prepare, *ast.Deallocate: // programs make up ever new names for them
 		return
@@ -44,7 +45,10 @@ func (s *Session) count(r *running, tag string, took time.Duration) {
 	if r.execution != nil {
 		call.Partitions, call.Rounds = r.execution.Asked()
 	}
-	normal := r.st.normalized()
+	normal := r.st.normalized(ctx)
+	if normal.ID == 0 {
+		return
+	}
 	key := usage.Key{Role: s.role(), Database: cmp.Or(s.database, catalog.Database), Query: normal.ID}
 	s.backend.usage.Count(key, normal.Text, s.start.PID, call)
 }

@@ -55,21 +55,21 @@ type blockReader struct {
 
 func readBlock(ctx context.Context, text string) (*ast.Block, error) {
 	r := &blockReader{src: text}
-	l, pace := lexer{src: text}, pace{ctx: ctx}
+	l := newLexer(ctx, text)
 	for {
 		t, err := l.next()
-		if err == nil {
-			err = pace.step()
-		}
 		if err == nil && len(r.toks) >= MaxTokens {
 			err = errTooLong("words", MaxTokens)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if r.toks = append(r.toks, t); t.kind == kindEnd {
+		if r.toks = l.keep(r.toks, t); t.kind == kindEnd {
 			break
 		}
+	}
+	if l.pace.err != nil {
+		return nil, l.pace.err
 	}
 	if err := r.refuse("declare"); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"context"
 	"strings"
 	"unicode/utf8"
 
@@ -16,14 +17,49 @@ type lexer struct {
 	seen int // bytes counted in char
 	// signs is the end of the + and - that were cut off an operator. Each is one by itself.
 	signs int
+	// limit is the offset in src at which the lexer looks next whether it is still wanted. One token can be megabytes.
+	limit int
+	pace  pace
+}
+
+// lookBytes is how much of a text is read between two looks.
+const lookBytes = 4 << 10
+
+func newLexer(ctx context.Context, src string) lexer {
+	return lexer{src: src, limit: min(len(src), lookBytes), pace: pace{ctx: ctx}}
+}
+
+// has reports whether the text goes on at an offset. Once the context has ended it does not, and next fails.
+func (l *lexer) has(offset int) bool { return offset < l.limit || l.look(offset) }
+
+func (l *lexer) look(offset int) bool {
+	if offset >= len(l.src) || l.pace.look() != nil {
+		return false
+	}
+	l.limit = min(len(l.src), offset+lookBytes)
+	return true
+}
+
+// lineEnd is the offset of the next line break, or of the end.
+func (l *lexer) lineEnd(offset int) int {
+	for l.has(offset) && l.src[offset] != '\n' && l.src[offset] != '\r' {
+		offset++
+	}
+	return offset
 }
 
 // charAt returns the position in characters, from 1, of a byte that is not
 // before those asked for until now.
 func (l *lexer) charAt(offset int) int {
-	for ; l.seen < offset && l.seen < len(l.src); l.seen++ {
-		if l.src[l.seen]&0xC0 == 0x80 {
-			l.char++
+	for l.seen < offset {
+		end := min(offset, l.seen+lookBytes)
+		for _, c := range []byte(l.src[l.seen:end]) {
+			if c&0xC0 == 0x80 {
+				l.char++
+			}
+		}
+		if l.seen = end; end < offset && l.pace.look() != nil {
+			break
 		}
 	}
 	return offset - l.char + 1
@@ -40,34 +76,48 @@ func charPosition(src string, offset int) int {
 // errorAt is a syntax error of the lexer at a byte, with the text from there on
 // to end.
 func (l *lexer) errorAt(message string, start, end int) error {
+	if l.pace.err != nil {
+		return l.pace.err
+	}
 	return pgerror.New(pgerror.SyntaxError, "%s at or near \"%s\"", message, l.src[start:end]).
 		At(charPosition(l.src, start))
 }
 
 func (l *lexer) at(offset int) byte {
-	if offset < len(l.src) {
+	if offset < l.limit {
+		return l.src[offset]
+	}
+	return l.beyond(offset)
+}
+
+// beyond is the rare part of at, which is inlined without it.
+//
+//go:noinline
+func (l *lexer) beyond(offset int) byte {
+	if l.look(offset) {
 		return l.src[offset]
 	}
 	return 0
 }
 
 // checkText refuses what cannot be text in UTF-8.
-func checkText(src string) error {
+func checkText(ctx context.Context, src string) error {
 	if len(src) > MaxText {
 		return errTooLong("bytes", MaxText)
 	}
 	if strings.IndexByte(src, 0) >= 0 {
 		return pgerror.New(pgerror.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8": 0x00`)
 	}
-	if !utf8.ValidString(src) {
-		for i, r := range src {
-			if r != utf8.RuneError {
-				continue
-			}
-			if _, size := utf8.DecodeRuneInString(src[i:]); size == 1 {
-				return pgerror.New(pgerror.CharacterNotInRepertoire,
-					`invalid byte sequence for encoding "UTF8": 0x%02x`, src[i])
-			}
+	for src != "" {
+		n := min(len(src), 16*lookBytes)
+		for end := n + utf8.UTFMax; n < min(len(src), end) && !utf8.RuneStart(src[n]); {
+			n++
+		}
+		if !utf8.ValidString(src[:n]) {
+			return invalidBytes([]byte(src[:n]))
+		}
+		if src = src[n:]; src != "" && ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
 	}
 	return nil
@@ -89,18 +139,13 @@ func isOp(c byte) bool { return strings.IndexByte("~!@#^&|`?+-*/%<>=", c) >= 0 }
 
 // skipSpace passes white space and comments.
 func (l *lexer) skipSpace() error {
-	for l.pos < len(l.src) {
+	for l.has(l.pos) {
 		c := l.src[l.pos]
 		switch {
 		case isSpace(c):
 			l.pos++
 		case c == '-' && l.at(l.pos+1) == '-':
-			n := strings.IndexAny(l.src[l.pos:], "\n\r")
-			if n < 0 {
-				l.pos = len(l.src)
-				return nil
-			}
-			l.pos += n
+			l.pos = l.lineEnd(l.pos)
 		case c == '/' && l.at(l.pos+1) == '*':
 			if err := l.skipComment(); err != nil {
 				return err
@@ -116,7 +161,7 @@ func (l *lexer) skipSpace() error {
 func (l *lexer) skipComment() error {
 	start := l.pos
 	depth := 0
-	for l.pos < len(l.src) {
+	for l.has(l.pos) {
 		switch {
 		case l.src[l.pos] == '/' && l.at(l.pos+1) == '*':
 			depth++
@@ -136,16 +181,14 @@ func (l *lexer) skipComment() error {
 
 // next returns the next token; at the end its kind is kindEnd.
 func (l *lexer) next() (token, error) {
-	if err := l.skipSpace(); err != nil {
-		return token{}, err
-	}
+	err := l.skipSpace()
 	t := token{start: int32(l.pos), char: int32(l.charAt(l.pos)), match: -1}
-	if l.pos >= len(l.src) {
-		t.end = t.start
-		return t, nil
+	if err == nil && l.has(l.pos) {
+		err = l.scan(&t)
 	}
-	err := l.scan(&t)
-	t.end = int32(l.pos)
+	if t.end = int32(l.pos); l.pace.err != nil {
+		return token{}, l.pace.err
+	}
 	return t, err
 }
 
@@ -187,7 +230,7 @@ func (l *lexer) scan(t *token) error {
 func (l *lexer) ident(t *token) {
 	start := l.pos
 	lower := true
-	for l.pos < len(l.src) && isIdent(l.src[l.pos]) {
+	for l.has(l.pos) && isIdent(l.src[l.pos]) {
 		if c := l.src[l.pos]; 'A' <= c && c <= 'Z' {
 			lower = false
 		}
@@ -204,10 +247,9 @@ func (l *lexer) ident(t *token) {
 			return
 		}
 	}
-	if !lower {
-		raw = foldASCII(raw)
+	if t.kind, t.text = kindIdent, cutIdent(raw); !lower {
+		t.text = foldASCII(t.text)
 	}
-	t.kind, t.text = kindIdent, cutIdent(raw)
 }
 
 func lowerByte(c byte) byte {
@@ -302,13 +344,14 @@ func (l *lexer) dollar(t *token) error {
 		return l.errorAt("syntax error", start, start+1)
 	}
 	tag := l.src[start : end+1]
-	n := strings.Index(l.src[end+1:], tag)
-	if n < 0 {
-		return l.errorAt("unterminated dollar-quoted string", start, len(l.src))
+	for i := end + 1; l.has(i); i += lookBytes + len(tag) {
+		if n := strings.Index(l.src[i:min(len(l.src), i+lookBytes+2*len(tag))], tag); n >= 0 {
+			t.kind, t.text = kindString, l.src[end+1:i+n]
+			l.pos = i + n + len(tag)
+			return nil
+		}
 	}
-	t.kind, t.text = kindString, l.src[end+1:end+1+n]
-	l.pos = end + 1 + n + len(tag)
-	return nil
+	return l.errorAt("unterminated dollar-quoted string", start, len(l.src))
 }
 
 // operator reads the longest operator by PostgreSQL's rules: a comment ends it,
@@ -323,7 +366,7 @@ func (l *lexer) operator(t *token) {
 	}
 	end := start
 	special := false
-	for end < len(l.src) && isOp(l.src[end]) {
+	for l.has(end) && isOp(l.src[end]) {
 		c := l.src[end]
 		if end > start && (c == '-' && l.at(end+1) == '-' || c == '/' && l.at(end+1) == '*') {
 			break

@@ -1,29 +1,34 @@
 package dialect
 
 import (
+	"bytes"
+	"cmp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// quoted returns the text between the quote at l.pos and its end, with doubled
-// quotes still doubled, and passes it.
-func (l *lexer) quoted(quote byte, start int, unterminated string) (raw string, doubled bool, err error) {
-	begin := l.pos + 1
-	for i := begin; ; {
+// quoted returns the text between the quote at l.pos and its end, with one quote
+// for each doubled one, and passes it.
+func (l *lexer) quoted(quote byte, start int, unterminated string) (string, error) {
+	var before strings.Builder // up to the last doubled quote
+	for i := l.pos + 1; l.has(i); {
 		n := strings.IndexByte(l.src[i:], quote)
 		if n < 0 {
-			return "", false, l.errorAt(unterminated, start, len(l.src))
+			break
 		}
-		i += n
-		if l.at(i+1) != quote {
-			l.pos = i + 1
-			return l.src[begin:i], doubled, nil
+		if l.at(i+n+1) != quote {
+			if l.pos = i + n + 1; before.Len() == 0 {
+				return l.src[i : i+n], nil
+			}
+			before.WriteString(l.src[i : i+n])
+			return before.String(), nil
 		}
-		doubled = true
-		i += 2
+		before.WriteString(l.src[i : i+n+1])
+		i += n + 2
 	}
+	return "", l.errorAt(unterminated, start, len(l.src))
 }
 
 // continuation says whether another piece of the same string follows: white
@@ -31,7 +36,7 @@ func (l *lexer) quoted(quote byte, start int, unterminated string) (raw string, 
 func (l *lexer) continuation() bool {
 	newline := false
 	i := l.pos
-	for i < len(l.src) {
+	for l.has(i) {
 		c := l.src[i]
 		switch {
 		case c == '\n' || c == '\r':
@@ -40,11 +45,7 @@ func (l *lexer) continuation() bool {
 		case isSpace(c):
 			i++
 		case c == '-' && l.at(i+1) == '-':
-			n := strings.IndexAny(l.src[i:], "\n\r")
-			if n < 0 {
-				return false
-			}
-			i += n
+			i = l.lineEnd(i)
 		default:
 			if !newline || c != '\'' {
 				return false
@@ -61,12 +62,9 @@ const unterminatedString = "unterminated quoted string"
 // pieces reads a string of one or more pieces from the quote at l.pos on and
 // returns it with single quotes.
 func (l *lexer) pieces(start int, unterminated string) (string, error) {
-	raw, doubled, err := l.quoted('\'', start, unterminated)
+	raw, err := l.quoted('\'', start, unterminated)
 	if err != nil {
 		return "", err
-	}
-	if doubled {
-		raw = strings.ReplaceAll(raw, "''", "'")
 	}
 	if !l.continuation() {
 		return raw, nil
@@ -74,11 +72,11 @@ func (l *lexer) pieces(start int, unterminated string) (string, error) {
 	var b strings.Builder
 	b.WriteString(raw)
 	for {
-		raw, _, err := l.quoted('\'', start, unterminated)
+		raw, err := l.quoted('\'', start, unterminated)
 		if err != nil {
 			return "", err
 		}
-		b.WriteString(strings.ReplaceAll(raw, "''", "'"))
+		b.WriteString(raw)
 		if !l.continuation() {
 			return b.String(), nil
 		}
@@ -95,15 +93,12 @@ func (l *lexer) plainString(t *token) (err error) {
 // quotedIdent reads "...".
 func (l *lexer) quotedIdent(t *token) error {
 	start := l.pos
-	raw, doubled, err := l.quoted('"', start, "unterminated quoted identifier")
+	raw, err := l.quoted('"', start, "unterminated quoted identifier")
 	if err != nil {
 		return err
 	}
 	if raw == "" {
 		return l.errorAt("zero-length delimited identifier", start, l.pos)
-	}
-	if doubled {
-		raw = strings.ReplaceAll(raw, `""`, `"`)
 	}
 	t.kind, t.text = kindIdent, cutIdent(raw)
 	return nil
@@ -125,8 +120,12 @@ func (l *lexer) bitString(t *token) error {
 	if err != nil {
 		return err
 	}
-	for _, r := range text {
-		if !strings.ContainsRune(digits, r) {
+	for i := range len(text) {
+		if err := l.pace.step(); err != nil {
+			return err
+		}
+		if strings.IndexByte(digits, text[i]) < 0 {
+			r, _ := utf8.DecodeRuneInString(text[i:])
 			return pgerror.New(pgerror.InvalidTextRepresentation, "\"%c\" is not a valid %s digit", r, name).
 				At(charPosition(l.src, start))
 		}
@@ -150,7 +149,7 @@ func (l *lexer) escapeString(t *token) error {
 			break
 		}
 	}
-	if !utf8.Valid(b) || strings.IndexByte(string(b), 0) >= 0 {
+	if !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 {
 		return invalidBytes(b).At(charPosition(l.src, start))
 	}
 	t.kind, t.text = kindString, string(b)
@@ -173,7 +172,7 @@ func invalidBytes(b []byte) *pgerror.Error {
 
 // escapePiece reads one piece of an E'...' up to and past its closing quote.
 func (l *lexer) escapePiece(b []byte, start int) ([]byte, error) {
-	for l.pos < len(l.src) {
+	for l.has(l.pos) {
 		c := l.src[l.pos]
 		switch {
 		case c == '\'' && l.at(l.pos+1) == '\'':
@@ -316,6 +315,7 @@ func (l *lexer) unicodeIdent(t *token) error {
 // uescape reads a UESCAPE clause, if one follows. It reads no other U&, which would look ahead in its turn.
 func (l *lexer) uescape() (byte, error) {
 	rest, word := *l, token{}
+	defer func() { l.pace = rest.pace }()
 	if rest.skipSpace() == nil {
 		rest.ident(&word)
 	}
@@ -349,10 +349,11 @@ func (l *lexer) decodeUnicode(raw string, start int) (string, error) {
 	if strings.IndexByte(raw, esc) < 0 {
 		return raw, nil
 	}
-	inner := lexer{src: raw}
+	inner := newLexer(l.pace.ctx, raw)
 	var b []byte
 	var high rune
-	for inner.pos < len(raw) {
+	defer func() { l.pace.err = cmp.Or(l.pace.err, inner.pace.err) }()
+	for inner.has(inner.pos) {
 		c := raw[inner.pos]
 		var r rune
 		switch {

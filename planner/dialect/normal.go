@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,9 +11,9 @@ import (
 // and a number for it that is not 0. Statements have the same number, on all nodes, if they differ in nothing but
 // constants, comments, white space and the case of words. What is behind normalTokens does not count.
 //
-// What is no value stays: the 1 of ORDER BY 1, and the 20 of varchar(20).
-func Normalize(text string, most int) (normal string, id int64) {
-	n := normalizer{lexer: lexer{src: text}, next: lastParam(text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
+// What is no value stays: the 1 of ORDER BY 1, and the 20 of varchar(20). Of a long text the number is 0 where ctx has ended.
+func Normalize(ctx context.Context, text string, most int) (normal string, id int64) {
+	n := normalizer{lexer: newLexer(ctx, text), next: lastParam(ctx, text) + 1, hash: fnvOffset, out: make([]byte, 0, min(len(text)+16, most))}
 	for range normalTokens {
 		t := n.read()
 		if t.kind == kindEnd {
@@ -37,10 +38,13 @@ func Normalize(text string, most int) (normal string, id int64) {
 		n.mix(meant)
 		n.pass(t)
 	}
+	if len(text) >= lookBytes && ctx.Err() != nil {
+		return "", 0
+	}
 	return strings.ToValidUTF8(string(n.out[:min(len(n.out), most)]), ""), int64(n.hash | 1)
 }
 
-// normalTokens bounds the tokens that are read, which takes a few milliseconds that nobody can interrupt.
+// normalTokens bounds the tokens that are read.
 const normalTokens = 1 << 14
 
 // normalizer goes through the tokens of a statement.
@@ -157,11 +161,11 @@ func among(t *token, words ...string) bool {
 func isNumber(t token) bool { return t.kind == kindInteger || t.kind == kindNumeric }
 
 // lastParam is the highest number of a parameter among the first normalTokens of a text; 0 if there is none.
-func lastParam(text string) (last int) {
+func lastParam(ctx context.Context, text string) (last int) {
 	if !strings.Contains(text, "$") {
 		return 0
 	}
-	l := lexer{src: text}
+	l := newLexer(ctx, text)
 	for range normalTokens {
 		t, err := l.next()
 		if err != nil || t.kind == kindEnd {

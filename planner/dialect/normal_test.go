@@ -24,7 +24,7 @@ func TestNormalize(t *testing.T) {
 		"UPDATE t SET a = b, c = d":                                         "UPDATE t SET a = b, c = d",
 		"SELECT 'no end":                                                    "SELECT",
 	} {
-		if got, _ := Normalize(text, 1000); got != want {
+		if got, _ := Normalize(t.Context(), text, 1000); got != want {
 			t.Errorf("%q is\n%q, want\n%q", text, got, want)
 		}
 	}
@@ -40,18 +40,18 @@ func TestNumbersOfStatements(t *testing.T) {
 		{"SELECT ab FROM t"},
 		{long, long + ", $7 FROM t"},
 	} {
-		_, id := Normalize(same[0], 8) // what is cut off counts, too
+		_, id := Normalize(t.Context(), same[0], 8) // what is cut off counts, too
 		if other, taken := seen[id]; taken {
 			t.Errorf("%q has the number of %q", same[0], other)
 		}
 		seen[id] = same[0]
 		for _, text := range same {
-			if _, got := Normalize(text, 1000); got != id {
+			if _, got := Normalize(t.Context(), text, 1000); got != id {
 				t.Errorf("%q has another number than %q", text, same[0])
 			}
 		}
 	}
-	if got, _ := Normalize("SELECT éé, b", 10); got != "SELECT é" {
+	if got, _ := Normalize(t.Context(), "SELECT éé, b", 10); got != "SELECT é" {
 		t.Errorf("cut to %q", got)
 	}
 }

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/planner/ast"
@@ -20,7 +21,7 @@ func Parse(ctx context.Context, text string) (ast.Statement, error) {
 		return nil, nil
 	}
 	stmt, err := p.statement()
-	if err != nil {
+	if err = cmp.Or(p.pace.err, err); err != nil {
 		return nil, err
 	}
 	if err := p.expectEnd(); err != nil {

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -32,23 +33,19 @@ func newParser(ctx context.Context, text string) (*parser, error) {
 type pace struct {
 	ctx   context.Context
 	steps int
-	read  int // bytes of the text at the last look
+	err   error // why it is not, once that was seen
 }
 
-// reached is step for who has read a text up to a byte: one token can be megabytes.
-func (p *pace) reached(offset int) error {
-	if offset-p.read < 4<<10 {
-		return nil
+func (p *pace) look() error {
+	if p.err == nil && p.ctx.Err() != nil {
+		p.err = context.Cause(p.ctx)
 	}
-	if p.read = offset; p.ctx.Err() != nil {
-		return context.Cause(p.ctx)
-	}
-	return nil
+	return p.err
 }
 
 func (p *pace) step() error {
-	if p.steps++; p.steps&1023 == 0 && p.ctx.Err() != nil {
-		return context.Cause(p.ctx)
+	if p.steps++; p.steps&1023 == 0 {
+		return p.look()
 	}
 	return nil
 }
@@ -210,17 +207,11 @@ func (p *parser) colIDs() ([]ast.Ident, error) {
 	if err := p.expectSymbol("("); err != nil {
 		return nil, err
 	}
-	var names []ast.Ident
-	for {
-		name, err := p.colID()
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-		if !p.symbol(",") {
-			return names, p.expectSymbol(")")
-		}
+	names, err := listOf(p, p.colID)
+	if err != nil {
+		return nil, err
 	}
+	return names, p.expectSymbol(")")
 }
 
 // qualifiedName reads [[catalog.]schema.]name.
@@ -248,7 +239,7 @@ func (p *parser) qualifiedName() (ast.TableName, error) {
 func listOf[T any](p *parser, one func() (T, error)) (list []T, err error) {
 	for {
 		item, err := one()
-		if err != nil {
+		if err = cmp.Or(err, p.pace.step()); err != nil {
 			return nil, err
 		}
 		if list = append(list, item); !p.symbol(",") {

@@ -46,15 +46,8 @@ func (p *parser) prepare(t *token) (ast.Statement, error) {
 	}
 	s := &ast.Prepare{Pos: at(t), Name: name.Name}
 	if p.symbol("(") {
-		for {
-			typ, err := p.typeName()
-			if err != nil {
-				return nil, err
-			}
-			s.Types = append(s.Types, typ)
-			if !p.symbol(",") {
-				break
-			}
+		if s.Types, err = listOf(p, p.typeName); err != nil {
+			return nil, err
 		}
 		if err := p.expectSymbol(")"); err != nil {
 			return nil, err

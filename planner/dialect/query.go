@@ -131,7 +131,7 @@ func (s *skeleton) parenthesised(q queryParts) (queryParts, error) {
 // setOpAhead returns the next set operation of the query that begins here, "" if
 // there is none.
 func (s *skeleton) setOpAhead() string {
-	for i := s.i; i < len(s.toks); i++ {
+	for i := s.i; i < len(s.toks) && s.pace.step() == nil; i++ { // Parse fails where it has given up
 		t := &s.toks[i]
 		switch {
 		case t.symbol("(") || t.symbol("["):

@@ -1,11 +1,14 @@
 package dialect
 
-import "strings"
+import (
+	"context"
+	"strings"
+)
 
 // Redact returns a statement on one line, for people, without its comments and without the texts
 // in it that follow the word after; all of them if that is empty.
 func Redact(text, after string) string {
-	l := lexer{src: text}
+	l := newLexer(context.Background(), text)
 	var b strings.Builder
 	end, follows := int32(0), false
 	for {

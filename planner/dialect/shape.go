@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"context"
 	"strconv"
 	"strings"
 
@@ -33,10 +34,10 @@ type Literal struct {
 // than most, has parameters, or is no text that Parse would read. Bit strings stay, and so do
 // integers that are no int8.
 func TakeShape(text string, most int) (Shape, bool) {
-	if checkText(text) != nil {
+	if checkText(context.Background(), text) != nil {
 		return Shape{}, false
 	}
-	l := lexer{src: text}
+	l := newLexer(context.Background(), text)
 	out := make([]byte, 0, len(text)+16)
 	s := Shape{source: text}
 	kept, minus := 0, 0

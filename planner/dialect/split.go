@@ -1,10 +1,10 @@
 package dialect
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
@@ -14,22 +14,18 @@ import (
 // them; statements without words are dropped. It reads tokens only: a statement
 // that it returns may still be refused by Parse.
 func Split(ctx context.Context, query string) ([]session.Text, error) {
-	if err := checkText(query); err != nil {
+	if err := checkText(ctx, query); err != nil {
 		return nil, err
 	}
 	if strings.IndexByte(query, ';') < 0 {
-		return splitOne(query)
+		return splitOne(ctx, query)
 	}
 	var texts []session.Text
-	l := lexer{src: query}
+	l := newLexer(ctx, query)
 	first, last := token{}, token{}
 	words := 0
-	pace := pace{ctx: ctx}
 	for {
 		t, err := l.next()
-		if err == nil {
-			err = pace.reached(l.pos)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -59,34 +55,32 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 
 // splitOne is Split of a query without semicolons: it looks no further than to
 // the first word.
-func splitOne(query string) ([]session.Text, error) {
-	l := lexer{src: query}
-	if err := l.skipSpace(); err != nil {
+func splitOne(ctx context.Context, query string) ([]session.Text, error) {
+	l := newLexer(ctx, query)
+	err := l.skipSpace()
+	offset := l.charAt(l.pos) - 1
+	if err = cmp.Or(l.pace.err, err); err != nil {
 		return nil, err
 	}
 	if l.pos == len(query) {
 		return nil, nil
 	}
-	return []session.Text{{SQL: part(query, l.pos, len(query)), Offset: utf8.RuneCountInString(query[:l.pos])}}, nil
+	return []session.Text{{SQL: part(query, l.pos, len(query)), Offset: offset}}, nil
 }
 
 // scanAll reads one statement: everything up to the end, behind which only
 // semicolons may follow. Parentheses and brackets know their partners; those
 // that have none do not, and the parser will stumble over them.
 func scanAll(ctx context.Context, text string) ([]token, error) {
-	if err := checkText(text); err != nil {
+	if err := checkText(ctx, text); err != nil {
 		return nil, err
 	}
-	l := lexer{src: text}
+	l := newLexer(ctx, text)
 	toks := make([]token, 0, 16+min(len(text)/6, 1024))
 	var open []int32
 	var semicolon *token
-	pace := pace{ctx: ctx}
 	for {
 		t, err := l.next()
-		if err == nil {
-			err = pace.reached(l.pos)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +94,8 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 			if semicolon != nil {
 				t = *semicolon
 			}
-			return append(toks, t), nil
+			toks = l.keep(toks, t)
+			return toks, l.pace.err
 		}
 		if semicolon != nil {
 			return nil, pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
@@ -122,12 +117,23 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 				}
 			}
 		}
-		if len(toks) == cap(toks) { // as many as there will be if the rest is like what was read
-			all := float64(len(toks)) * float64(len(text)) / float64(l.pos)
-			toks = slices.Grow(toks, min(int(all*1.05)-len(toks), 3*len(toks))+16)
-		}
-		toks = append(toks, t)
+		toks = l.keep(toks, t)
 	}
+}
+
+// keep appends the token that was read last. Where the context ends meanwhile the next one fails.
+func (l *lexer) keep(toks []token, t token) []token {
+	if len(toks) < cap(toks) {
+		return append(toks, t)
+	}
+	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // if the rest is like what was read
+	grown := make([]token, 0, min(int(all*1.05), 4*len(toks))+16)
+	for piece := range slices.Chunk(toks, lookBytes) {
+		if grown = append(grown, piece...); len(piece) == lookBytes && l.pace.look() != nil {
+			return toks
+		}
+	}
+	return append(grown, t)
 }
 
 // add appends to a list that may get long: it doubles, where append would grow it by quarters.

@@ -16,10 +16,10 @@ func Weight(ctx context.Context, query string) int64 {
 	if len(query) < 1024 { // not worth a look: a word in three bytes
 		return weight + weightOfWord*int64(len(query))/3
 	}
-	l, pace := lexer{src: query}, pace{ctx: ctx}
+	l := newLexer(ctx, query)
 	for range MaxTokens {
 		t, err := l.next()
-		if err != nil || t.kind == kindEnd || pace.reached(l.pos) != nil {
+		if err != nil || t.kind == kindEnd {
 			break
 		}
 		weight += weightOfWord

@@ -1,0 +1,80 @@
+package dialect
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// impatient is a context that ends when it has been asked so often.
+type impatient struct {
+	context.Context
+	asked, patience int
+}
+
+func (c *impatient) Err() error {
+	if c.asked++; c.asked > c.patience {
+		return context.Canceled
+	}
+	return nil
+}
+
+// TestLongTokensCanBeEnded: the lexer looks at its context within a token, and wherever that ends, nothing is made of
+// the part that was read.
+func TestLongTokensCanBeEnded(t *testing.T) {
+	const long = 32 * lookBytes
+	many := func(s string) string { return strings.Repeat(s, long/len(s)) }
+	for name, rest := range map[string]string{
+		"text": "'" + many("ä") + "'", "quotes": "'" + many("''") + "'", "escapes": "E'" + many(`\n`) + "'",
+		"unicode": "U&'" + many(`\0041`) + "'", "uescape": "U&'a!0041' " + many(" ") + "UESCAPE '!'",
+		"dollars": "$a$" + many("$b") + "$a$", "bits": "B'" + many("1") + "'", "pieces": many("'a'\n"),
+		"name": many("X"), "quoted name": `"` + many(`""`) + `"`, "digits": many("1"), "operator": many("@") + " 1",
+		"blanks": many(" ") + "1", "line": "1 --" + many("x"), "comment": "1 /*" + many("x") + "*/", "comments": many("/**/") + "1",
+		"tokens": many("1,") + "1",
+	} {
+		sql := "SELECT " + rest
+		for how, read := range map[string]func(context.Context) error{
+			"Parse": func(ctx context.Context) error { _, err := Parse(ctx, sql); return err },
+			"Split": func(ctx context.Context) error { _, err := Split(ctx, sql+";"); return err },
+			"Normalize": func(ctx context.Context) error {
+				if _, id := Normalize(ctx, sql, 100); id == 0 {
+					return context.Canceled
+				}
+				return nil
+			},
+		} {
+			all := &impatient{Context: t.Context(), patience: 1 << 30}
+			if err := read(all); err != nil || all.asked < 4 || all.asked < long/lookBytes-1 && name != "tokens" {
+				t.Errorf("%s of %s: %d looks; error: %v", how, name, all.asked, err)
+			}
+			for patience := all.asked - 1; patience >= 0; patience -= 1 + all.asked/8 {
+				ctx := &impatient{Context: t.Context(), patience: patience}
+				if err := read(ctx); !errors.Is(err, context.Canceled) || ctx.asked > patience+8 {
+					t.Errorf("%s of %s: after %d of %d looks: %.80v, and %d looks", how, name, patience, all.asked, err, ctx.asked)
+				}
+			}
+		}
+	}
+}
+
+// TestTokensAcrossLooks: what lies where the lexer looks at its context is read as it is elsewhere.
+func TestTokensAcrossLooks(t *testing.T) {
+	for _, border := range []int{lookBytes, 16 * lookBytes} {
+		for n := border - 24; n < border+24; n++ {
+			text := strings.Repeat("x", n) + "𝄞'"
+			for _, literal := range []string{"$tag$" + text + "$tag$", "'" + text + "''", "E'" + text + "''"} {
+				stmt, err := Parse(t.Context(), "SELECT "+literal+", 1")
+				if err != nil {
+					t.Fatalf("%.5s of %d bytes: %.80v", literal, n, err)
+				}
+				items := stmt.(*ast.Select).Items
+				if items[0].Expr.(*ast.Literal).Text != text || items[1].Expr.Position() != len("SELECT , 1")+len(literal)-3 {
+					t.Fatalf("%.5s of %d bytes is read wrongly", literal, n)
+				}
+			}
+		}
+	}
+}
