@@ -53,7 +53,10 @@ func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte
 		}
 	}
 	start := len(c.w.buf)
-	c.w.raw('d', f)
+	if c.w.raw('d', f); ctx.Err() != nil {
+		c.w.buf = c.w.buf[:start]
+		return context.Cause(ctx)
+	}
 	if size := len(c.w.buf) - start; size > maxOutputMessage {
 		c.w.buf = c.w.buf[:start]
 		return errRowTooLarge(int64(size))

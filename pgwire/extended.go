@@ -73,6 +73,9 @@ func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.T
 		} else {
 			params[i], err = datum.ParseBinary(b, types[i], format)
 		}
+		if err == nil {
+			err = datum.Spent(&c.input, len(b))
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -107,6 +107,10 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 	if err := w.makeRoom(ctx, values); err != nil {
 		return err
 	}
+	var meter datum.Meter
+	if f != nil {
+		meter = f.Meter
+	}
 	start := len(w.buf)
 	b := append(w.buf, 'D', 0, 0, 0, 0, byte(len(values)>>8), byte(len(values)))
 	for i, v := range values {
@@ -117,9 +121,12 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 		at := len(b)
 		b = append(b, 0, 0, 0, 0)
 		if formatOf(formats, i) == 0 {
-			b = datum.AppendText(b, v, cols[i].Type, f)
+			b = datum.AppendTextLong(b, v, cols[i].Type, f, meter)
 		} else {
-			b = datum.AppendBinary(b, v, cols[i].Type)
+			b = datum.AppendBinaryLong(b, v, cols[i].Type, meter)
+		}
+		if err := datum.Spent(meter, len(b)-at); err != nil {
+			return err
 		}
 		if len(b)-start > maxOutputMessage {
 			w.buf = b[:start]

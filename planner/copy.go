@@ -77,6 +77,7 @@ func (in *copyInput) open(f *datum.Format) operator.Rows {
 		rows.rest = in.rest.Reader()
 	}
 	in.format = *f
+	in.format.Meter = rows
 	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
 	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.more, Reserve: in.held.Add}
 	return rows
@@ -96,6 +97,9 @@ func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	r.ctx = ctx
 	return r.in.reader.Next(ctx)
 }
+
+// Spend implements datum.Meter.
+func (r *copyRows) Spend(int64) error { return context.Cause(r.ctx) }
 
 // Close keeps the data for another start.
 func (r *copyRows) Close() {
@@ -202,6 +206,12 @@ func (in *copyInput) release() {
 	}
 }
 
+// contextMeter refuses when its context has ended.
+type contextMeter struct{ ctx context.Context }
+
+// Spend implements datum.Meter.
+func (m contextMeter) Spend(int64) error { return context.Cause(m.ctx) }
+
 // copyOut sends all rows to the client as the data of COPY TO.
 func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 	client, err := r.s.copier()
@@ -209,7 +219,7 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		return session.Completion{}, err
 	}
 	c := r.plan.Copy
-	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format}
+	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: contextMeter{ctx}}
 	if err := client.CopyOut(len(c.Columns), c.Options.Binary); err != nil {
 		return session.Completion{}, err
 	}

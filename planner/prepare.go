@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -20,7 +21,7 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 	types := bind.New(ctx, bind.Config{Catalog: s.catalog(), Path: s.now.path.schemas})
 	for _, n := range p.Types {
 		t, domain, err := types.TypeOrDomain(n)
-		if err != nil {
+		if err = cmp.Or(err, types.Interrupted()); err != nil {
 			return err
 		}
 		if domain == nil {
@@ -121,7 +122,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 	query := &ast.Select{}
 	for i, a := range args {
 		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // of a domain, whose modifier says what it means
-			value, err := datum.ParseText(text.Text, types[i], s.now.format)
+			value, err := datum.ParseText(text.Text, types[i], s.Format())
 			if err != nil {
 				return nil, bind.At(err, a)
 			}

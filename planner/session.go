@@ -47,6 +47,8 @@ type Session struct {
 	growth     memory.Hold           // for what the last statement that was bound takes beyond that
 	computed   memory.Hold           // for values that expressions have made for one row
 	input      datum.Format          // see inputFormat
+	output     datum.Format          // see Format
+	meter      sessionMeter          // of output
 	skimmed    []*statement          // of the simple query that is executed, as they were read
 	portals    map[string]*portal
 	active     *portal // the one that Execute runs
@@ -97,7 +99,33 @@ type current struct {
 func (s *Session) logger() *slog.Logger { return s.backend.cfg.Logger }
 
 // Format says how values are written as text now.
-func (s *Session) Format() *datum.Format { return s.now.format }
+func (s *Session) Format() *datum.Format {
+	s.output, s.meter = *s.now.format, sessionMeter{s: s}
+	s.output.Meter = &s.meter
+	return &s.output
+}
+
+// sessionMeter ends the reading and writing of long values with the call that runs. Parameters are read
+// between two calls: they have a time-out of their own.
+type sessionMeter struct {
+	s     *Session
+	since time.Time
+}
+
+// Spend implements datum.Meter.
+func (m *sessionMeter) Spend(int64) error {
+	if m.s.ctx != nil {
+		return context.Cause(m.s.ctx)
+	}
+	now := time.Now() // as the deadline of a context
+	if m.since.IsZero() {
+		m.since = now
+	}
+	if most := m.s.now.timeout; most > 0 && now.Sub(m.since) > most {
+		return errTimeout
+	}
+	return nil
+}
 
 // IdleLimit is how long a client may be silent.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {

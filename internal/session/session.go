@@ -58,7 +58,8 @@ type Copier interface {
 	// io.EOF behind the last one.
 	ReadCopy(ctx context.Context) ([]byte, error)
 	// CopyOut says that data follows, and WriteCopy sends a piece of it, which append appends to a
-	// buffer; it blocks while the client is slow. CopyDone ends it.
+	// buffer; it blocks while the client is slow. Where ctx has ended the piece may be incomplete, and is not sent.
+	// CopyDone ends the data.
 	CopyOut(columns int, binary bool) error
 	WriteCopy(ctx context.Context, least int64, append func([]byte) []byte) error
 	CopyDone() error
@@ -180,7 +181,8 @@ type Session interface {
 	// ready, to send its next message: 0 for as long as it likes. The error is what
 	// it is told when the time is over.
 	IdleLimit() (time.Duration, *pgerror.Error)
-	// Format says how values are to be written as text now.
+	// Format says how values are to be written as text now. Its Meter, if it has one, ends the reading and
+	// writing of long ones. It is valid until the next call.
 	Format() *datum.Format
 	// Close ends the session: an open transaction is rolled back. It is idempotent
 	// and may be called while nothing runs.

@@ -127,3 +127,32 @@ func TestEscapes(t *testing.T) {
 		}
 	}
 }
+
+// refusing is a meter that refuses when it has been asked so often.
+type refusing int
+
+func (m *refusing) Spend(int64) error {
+	if *m--; *m < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+// TestLongLinesCanBeEnded: one line of megabytes is neither read nor written to its end when nobody wants it.
+func TestLongLinesCanBeEnded(t *testing.T) {
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	columns := []Column{{Name: "a", Type: datum.Text}}
+	value := strings.Repeat(`\"`, 4*lookBytes)
+	for _, o := range []Options{text, csv} {
+		r := Reader{Options: &o, Columns: columns, More: func(context.Context) ([]byte, error) { return []byte(value + "\n"), nil }}
+		if _, _, err := r.Next(ended); err != context.Canceled {
+			t.Errorf("read with CSV %t: %v", o.CSV, err)
+		}
+		meter := refusing(1)
+		w := Writer{Options: &o, Columns: columns, Meter: &meter}
+		if n := len(w.AppendRow(nil, []datum.Datum{datum.NewText(value)})); n > len(value)+lookBytes {
+			t.Errorf("%d bytes are written with CSV %t", n, o.CSV)
+		}
+	}
+}

@@ -19,6 +19,9 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 			i += r.plain(i)
 		}
 		c, ok, err := r.peek(ctx, i)
+		if err == nil {
+			err = r.step(ctx)
+		}
 		if err != nil {
 			return false, err
 		}

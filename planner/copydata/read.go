@@ -37,6 +37,18 @@ type Reader struct {
 	started bool // the header was read
 	row     []datum.Datum
 	field   []byte // without escapes
+	steps   int    // see step
+}
+
+// lookBytes is how many bytes of a long line are read or written between two looks whether it is still wanted.
+const lookBytes = 32 << 10
+
+// step counts a byte that is looked at, and fails soon after ctx has ended.
+func (r *Reader) step(ctx context.Context) error {
+	if r.steps++; r.steps%lookBytes != 0 {
+		return nil
+	}
+	return context.Cause(ctx)
 }
 
 // keptLine is how long a line can be that no memory is asked for.
@@ -86,7 +98,7 @@ func (r *Reader) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 				return nil, false, err
 			}
 			if r.Header == MatchHeader {
-				if err := r.matchHeader(); err != nil {
+				if err := r.matchHeader(ctx); err != nil {
 					return nil, false, err
 				}
 			}
@@ -100,7 +112,7 @@ func (r *Reader) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.line = nil
 		return nil, false, err
 	}
-	err := r.fields(func(i int, value string, null bool) (err error) {
+	err := r.fields(ctx, func(i int, value string, null bool) (err error) {
 		if i >= len(r.Columns) {
 			return errExtraData()
 		}
@@ -123,9 +135,9 @@ func errExtraData() error {
 }
 
 // matchHeader compares the names of the header with those of the columns.
-func (r *Reader) matchHeader() error {
+func (r *Reader) matchHeader(ctx context.Context) error {
 	n := 0
-	err := r.fields(func(i int, name string, null bool) error {
+	err := r.fields(ctx, func(i int, name string, null bool) error {
 		n++
 		if i >= len(r.Columns) {
 			return nil
@@ -146,7 +158,7 @@ func (r *Reader) matchHeader() error {
 }
 
 // fields cuts the line in hand into its fields. Missing ones are an error, but for a header.
-func (r *Reader) fields(use func(i int, value string, null bool) error) error {
+func (r *Reader) fields(ctx context.Context, use func(i int, value string, null bool) error) error {
 	header := r.lines == 1 && r.Header != NoHeader
 	if len(r.Columns) == 0 && len(r.line) == 0 {
 		return nil
@@ -157,9 +169,9 @@ func (r *Reader) fields(use func(i int, value string, null bool) error) error {
 		var quoted bool
 		var err error
 		if r.CSV {
-			raw, rest, quoted, more, err = r.csvField(rest)
+			raw, rest, quoted, more, err = r.csvField(ctx, rest)
 		} else {
-			raw, rest, more = r.textField(rest)
+			raw, rest, more, err = r.textField(ctx, rest)
 		}
 		if err != nil {
 			return err
@@ -179,16 +191,19 @@ func (r *Reader) fields(use func(i int, value string, null bool) error) error {
 }
 
 // textField reads a field of text: raw is how it was written, r.field what it means.
-func (r *Reader) textField(line []byte) (raw, rest []byte, more bool) {
+func (r *Reader) textField(ctx context.Context, line []byte) (raw, rest []byte, more bool, err error) {
 	if raw, rest, more = bytes.Cut(line, []byte{r.Delimiter}); bytes.IndexByte(raw, '\\') < 0 {
 		r.field = append(r.field[:0], raw...)
-		return raw, rest, more
+		return raw, rest, more, nil
 	}
 	r.field = r.field[:0]
 	for i := 0; i < len(line); i++ {
+		if err := r.step(ctx); err != nil {
+			return nil, nil, false, err
+		}
 		c := line[i]
 		if c == r.Delimiter {
-			return line[:i], line[i+1:], true
+			return line[:i], line[i+1:], true, nil
 		}
 		if c == '\\' {
 			if i++; i == len(line) {
@@ -198,7 +213,7 @@ func (r *Reader) textField(line []byte) (raw, rest []byte, more bool) {
 		}
 		r.field = append(r.field, c)
 	}
-	return line, nil, false
+	return line, nil, false, nil
 }
 
 // unescape reads what follows a backslash at i, and returns the place of its last byte.
@@ -255,10 +270,13 @@ func hexDigit(c byte) (byte, bool) {
 }
 
 // csvField reads a field of csv; quoted says that a part of it was in quotes.
-func (r *Reader) csvField(line []byte) (raw, rest []byte, quoted, more bool, err error) {
+func (r *Reader) csvField(ctx context.Context, line []byte) (raw, rest []byte, quoted, more bool, err error) {
 	r.field = r.field[:0]
 	inside := false
 	for i := 0; i < len(line); i++ {
+		if err := r.step(ctx); err != nil {
+			return nil, nil, false, false, err
+		}
 		c := line[i]
 		switch {
 		case !inside && c == r.Delimiter:
@@ -302,7 +320,7 @@ func (r *Reader) Row() []datum.Datum { return r.row }
 func (r *Reader) Choose(column int) {
 	r.column = r.Columns[column].Name
 	if !r.Binary {
-		_ = r.fields(func(i int, value string, null bool) error { // it was read without an error before
+		_ = r.fields(context.Background(), func(i int, value string, null bool) error { // it was read without an error before
 			if i == column {
 				r.value, r.isNull = value, null
 			}

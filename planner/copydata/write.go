@@ -12,7 +12,14 @@ type Writer struct {
 	*Options
 	Columns []Column
 	Format  *datum.Format
-	value   []byte
+	// Meter, which may be nil, is told of long values. Once it refuses, rows are incomplete.
+	Meter datum.Meter
+	value []byte
+}
+
+// refused tells the Meter of every lookBytes-th byte of a field.
+func (w *Writer) refused(offset int) bool {
+	return offset%lookBytes == lookBytes-1 && datum.Spent(w.Meter, lookBytes) != nil
 }
 
 // AppendStart appends what stands before the rows.
@@ -54,7 +61,9 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 			continue
 		}
 		start := len(b)
-		b = datum.AppendText(b, v, w.Columns[i].Type, w.Format)
+		if b = datum.AppendTextLong(b, v, w.Columns[i].Type, w.Format, w.Meter); datum.Spent(w.Meter, len(b)-start) != nil {
+			return b
+		}
 		if w.CSV || w.escapes(b[start:]) {
 			w.value = append(w.value[:0], b[start:]...)
 			b = w.appendField(b[:start], string(w.value), forced(w.ForceQuote, i))
@@ -74,7 +83,9 @@ func (w *Writer) appendBinary(b []byte, row []datum.Datum) []byte {
 			continue
 		}
 		at := len(b)
-		b = datum.AppendBinary(append(b, 0, 0, 0, 0), v, w.Columns[i].Type)
+		if b = datum.AppendBinaryLong(append(b, 0, 0, 0, 0), v, w.Columns[i].Type, w.Meter); datum.Spent(w.Meter, len(b)-at) != nil {
+			return b
+		}
 		binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	}
 	return b
@@ -85,7 +96,7 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 		return w.appendCSV(b, s, quote)
 	}
 	from := 0 // of what stays as it is
-	for i := range len(s) {
+	for i := 0; i < len(s) && !w.refused(i); i++ {
 		c := s[i]
 		if c > '\r' && c != '\\' && c != w.Delimiter {
 			continue
@@ -149,7 +160,7 @@ func (w *Writer) appendCSV(b []byte, s string, quote bool) []byte {
 		return append(b, s...)
 	}
 	b = append(b, w.Quote)
-	for i := range len(s) {
+	for i := 0; i < len(s) && !w.refused(i); i++ {
 		if s[i] == w.Quote || s[i] == w.Escape {
 			b = append(b, w.Escape)
 		}
