@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/metrics"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/memory"
@@ -46,12 +47,16 @@ func TestLongListsCanBeInterrupted(t *testing.T) {
 		"rows":       "SELECT (1, 2) IN (" + numbered(items, "(#, #)", ",") + ")",
 		"values":     "VALUES (1), " + numbered(items, "('#')", ","),
 		"array":      "SELECT '{" + numbered(items, "#.5e30", ",") + "}'::numeric[] IS NULL",
+		"case":       "SELECT CASE n " + numbered(items, "WHEN # THEN 1", " ") + " END FROM t",
+		"bounds":     "SELECT 1 FROM t WHERE (" + numbered(items/32, "id = #", " OR ") + ") AND " + numbered(20, "id > #", " AND "),
+		"join":       "SELECT 1 FROM t, t u WHERE " + numbered(items/4, "t.n + # = u.n", " AND "),
+		"types":      "PREPARE p (" + numbered(items, "numeric(9, 1)", ",") + ") AS SELECT 1",
 		"statements": numbered(items, "SET my.own = #", ";"),
 	} {
 		ctx := &watched{Context: t.Context()}
 		_ = ctx.Err()
 		var err error
-		if name == "statements" {
+		if name == "statements" || name == "types" {
 			err = c.query(ctx, sql)
 		} else {
 			err = c.s.Parse(ctx, "", sql, nil)
@@ -99,5 +104,28 @@ func TestListsHaveBounds(t *testing.T) {
 		if err := c.query(t.Context(), sql); sqlState(err) != code {
 			t.Errorf("%.40s: %v, want %s", sql, err, code)
 		}
+	}
+}
+
+// A constant that is compared with each element of a list is sent with each, so that has a bound.
+func TestRepeatedConstantsHaveABound(t *testing.T) {
+	c := sessionWithTable(t)
+	sql := "SELECT '[" + numbered(40_000, "1", ",") + "]' IN ('a'::text, " + numbered(2000, "j", ",") + ") FROM t"
+	if err := c.s.Parse(t.Context(), "", sql, nil); sqlState(err) != "54001" {
+		t.Errorf("got %v", err)
+	}
+}
+
+// Parameters are read between two calls of the session, and heed its time-out all the same.
+func TestParametersHeedTheTimeout(t *testing.T) {
+	c := sessionWithTable(t)
+	if err := c.query(t.Context(), "SET statement_timeout = 1"); err != nil {
+		t.Fatal(err)
+	}
+	meter := c.s.Format().Meter
+	_ = meter.Spend(1)
+	time.Sleep(2 * time.Millisecond)
+	if err := meter.Spend(1); err != errTimeout {
+		t.Errorf("got %v", err)
 	}
 }

@@ -75,10 +75,10 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 // unique refuses names that stand for two relations.
 func (b *Binder) unique(before, added []*relation) error {
 	for _, r := range added {
+		if err := b.Interrupted(); err != nil {
+			return err
+		}
 		for _, other := range before {
-			if err := b.Interrupted(); err != nil {
-				return err
-			}
 			if r.name == other.name && r.name != "" && (r.schema == "" || other.schema == "" || r.schema == other.schema) {
 				return pgerror.New(pgerror.DuplicateAlias, "table name %q specified more than once", r.name)
 			}

@@ -267,7 +267,7 @@ func (r *regrouping) rewrite(x *expr.Expr) error {
 		if g, ok := groups[n]; ok {
 			return g, nil
 		}
-		return n, nil
+		return n, r.binder.Interrupted()
 	})
 	if err == nil {
 		*x = out

@@ -146,7 +146,7 @@ func (b *Binder) groupList(e ast.Expr, sel *selection) ([]int, error) {
 	var set []int
 	for _, e := range list {
 		i, err := b.group(e, sel)
-		if err != nil {
+		if err = first(err, b.Interrupted()); err != nil {
 			return nil, err
 		}
 		set = append(set, i)

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -32,7 +33,7 @@ func (d *definer) columns(list []ast.ColumnDef) error {
 		return pgerror.New(pgerror.TooManyColumns, "tables can have at most %d columns", maxColumns)
 	}
 	for i := range list {
-		if err := d.column(&list[i]); err != nil {
+		if err := cmp.Or(d.column(&list[i]), d.binder.Interrupted()); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,9 @@ import (
 // comment binds COMMENT ON.
 func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "COMMENT"}
+	if len(s.Text) > 4*maxDefinition { // more than the oracle keeps, which would decode it in one go
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a comment of %d bytes is too long", len(s.Text))
+	}
 	if s.Text != "" {
 		if err := b.checkRoom(); err != nil {
 			return nil, err

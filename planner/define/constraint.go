@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,7 @@ import (
 func (d *definer) constraints(list []ast.Constraint) error {
 	for i := range list {
 		con := &list[i]
-		if err := plainConstraint(con); err != nil {
+		if err := cmp.Or(d.binder.Interrupted(), plainConstraint(con)); err != nil {
 			return err
 		}
 		if con.Index != "" {

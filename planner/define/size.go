@@ -16,10 +16,14 @@ const (
 // checkSize refuses a definition that is too large, or one too many.
 func (b *binder) checkSize(t *catalog.Table) error {
 	if size := definitionSize(t); size > maxDefinition {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of table %q is too large", t.Name).
-			WithDetail("Its defaults, constraints, policies and names have %d bytes, and can have %d.", size, maxDefinition)
+		return errTooLarge(t, size)
 	}
 	return b.checkRoom()
+}
+
+func errTooLarge(t *catalog.Table, size int) error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of table %q is too large", t.Name).
+		WithDetail("Its defaults, constraints, policies and names have %d bytes, and can have %d.", size, maxDefinition)
 }
 
 // checkRoom refuses what makes the catalog larger where it is full.

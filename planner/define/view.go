@@ -14,6 +14,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// viewQuery is ViewQuery that does not take a text apart which cannot be kept.
+func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
+	if t.View != nil && len(text) > 4*maxDefinition { // names are kept as numbers
+		return nil, errTooLarge(t, len(text))
+	}
+	return b.ViewQuery(t, s, text, offset, names)
+}
+
 // createView binds CREATE VIEW.
 func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan, error) {
 	schema, err := b.newTableName(s.Name, s.Persistence, s.Position())
@@ -24,7 +32,7 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 	if err := viewOptions(t.View, s.Options, s.Check); err != nil {
 		return nil, err
 	}
-	columns, err := b.ViewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
+	columns, err := b.viewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +101,7 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 		p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: t}, Exists: true}
 		return p, nil
 	}
-	columns, err := b.ViewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
+	columns, err := b.viewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (in *insertion) foundAtOnce(ctx context.Context) (done bool, err error) {
 		assignments[i] = catalog.Assignment{ID: it.ID, Partition: c.part, Origin: *c.origin}
 	}
 	groups := in.groups(nil, len(in.items))
-	parts, err := in.shares(groups)
+	parts, err := in.shares(ctx, groups)
 	if err != nil {
 		return false, err
 	}

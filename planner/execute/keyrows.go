@@ -135,7 +135,9 @@ func (r *keyRows) ask(ctx context.Context) (again bool, err error) {
 		if r.lock != nil {
 			most = maxLockTargets
 		}
-		r.groups = r.job.groups(r.groups, most)
+		if r.groups = r.job.groups(r.groups, most); ctx.Err() != nil {
+			return false, context.Cause(ctx)
+		}
 		r.answers = make([]answer, len(r.groups))
 	}
 	r.f.asked(r.table, r.items, r.groups)

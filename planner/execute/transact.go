@@ -10,7 +10,7 @@ import (
 // without having done anything where objects turned out to live elsewhere: they are to
 // be written in another round.
 func (w *writing) transact(ctx context.Context, groups []group) error {
-	parts, err := w.shares(groups)
+	parts, err := w.shares(ctx, groups)
 	if err != nil {
 		return err
 	}
@@ -36,9 +36,12 @@ func (w *writing) transact(ctx context.Context, groups []group) error {
 }
 
 // shares are the parts of the statement, one for each group.
-func (w *writing) shares(groups []group) ([]command.Share, error) {
+func (w *writing) shares(ctx context.Context, groups []group) ([]command.Share, error) {
 	parts := make([]command.Share, len(groups))
 	for i, g := range groups {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 		cmd, err := w.part(g)
 		if err != nil {
 			return nil, err

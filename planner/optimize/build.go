@@ -31,7 +31,7 @@ func (j *joining) need(x expr.Expr) {
 		if c, ok := e.(*expr.Column); ok {
 			j.needed[c.Index] = c
 		}
-		return true
+		return expr.HasColumns(e)
 	})
 }
 

@@ -209,6 +209,9 @@ func (j *joining) matching(on []condition) float64 {
 	share := 1.0
 	var equal []equality
 	for _, c := range on {
+		if j.planner.alive() != nil { // the next step fails
+			break
+		}
 		if c.of.empty() {
 			continue
 		}

@@ -74,6 +74,9 @@ func (j *joining) ofEach(c condition) ([]condition, error) {
 	}
 	var out []condition
 	for l := range c.of.each {
+		if err := j.planner.alive(); err != nil {
+			return nil, err
+		}
 		var only leaves
 		only.add(l)
 		alternatives := make([]expr.Expr, 0, len(or.Args))

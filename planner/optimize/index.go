@@ -44,7 +44,7 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least f
 			continue
 		}
 		by, over := keyedBy(t, x, terms)
-		keys, _ := findKeys(by, over, true)
+		keys, _ := p.findKeys(by, over, true)
 		if found := keys.FoundRows(rows); !keys.All && found < least {
 			best, least = &plan.Lookup{Index: x, Keys: keys, Given: given}, found
 		}
@@ -81,7 +81,7 @@ func (p *Planner) orLookup(t *catalog.Table, or *expr.Or, beside []expr.Expr, ro
 		}
 		terms := slices.Concat(conjuncts(x), beside)
 		one := &plan.Lookup{}
-		if one.Keys, _ = findKeys(t, terms, false); !one.Keys.Keys() {
+		if one.Keys, _ = p.findKeys(t, terms, false); !one.Keys.Keys() {
 			one = p.indexLookup(t, terms, rows, least)
 		}
 		if one == nil {

@@ -126,6 +126,9 @@ func (j *joining) independent(kind plan.JoinKind, left, right, both *part, on []
 	var rest []condition
 	var keys []joinKey
 	for _, c := range on {
+		if err := j.planner.alive(); err != nil {
+			return nil, err
+		}
 		l, r := j.equalSides(c, left.of, right.of)
 		if l == nil || j.planner.Disabled.onlyLoops() {
 			rest = append(rest, c)

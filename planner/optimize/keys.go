@@ -29,7 +29,7 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 	if err != nil {
 		return nil, err
 	}
-	a, left := findKeys(t, slices.Concat(guards, terms), false)
+	a, left := p.findKeys(t, slices.Concat(guards, terms), false)
 	if a.All {
 		p.findEntries(a, terms)
 		for or, beside := range firstOrs(terms) {
@@ -89,7 +89,7 @@ func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 		if x.Unique {
 			by.PrimaryKey = by.PrimaryKey[:len(x.Keys)]
 		}
-		entries, _ := findKeys(by, over, false)
+		entries, _ := p.findKeys(by, over, false)
 		if entries.All || slices.ContainsFunc(entries.Alternatives, func(alt plan.Alternative) bool { return len(alt.Prefix) < len(x.Keys) }) {
 			continue
 		}
@@ -105,7 +105,7 @@ func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr
 	first := -1
 	for _, x := range or.Args {
 		terms := slices.Concat(conjuncts(x), beside)
-		one, _ := findKeys(a.Table, terms, false)
+		one, _ := p.findKeys(a.Table, terms, false)
 		if !one.Keys() {
 			one = &plan.Access{Table: a.Table, All: true}
 			if p.findEntries(one, terms); one.Entries == nil || !one.Index.Unique {
@@ -124,14 +124,17 @@ func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr
 // findKeys finds the keys that the terms of a condition name, all of which hold. What the keys do not
 // say is left: in the places of terms that they do say is nil. nulls says that rows are found also where the
 // columns of the key are NULL.
-func findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
+func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	a = &plan.Access{Table: t}
-	k := keyFinder{table: t, lossy: make([]bool, len(terms)), nulls: nulls}
+	k := keyFinder{planner: p, table: t, lossy: make([]bool, len(terms)), nulls: nulls}
 	k.nullable = slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return !t.Columns[c].NotNull })
 	found := make([]bool, len(terms))
 	alternatives := []keyed{make(keyed, len(t.PrimaryKey))}
 	any := false
 	for i, term := range terms {
+		if p.alive() != nil { // the other terms are left
+			break
+		}
 		alts, ok := k.find(term, i)
 		if !ok {
 			continue
@@ -198,6 +201,7 @@ type bound struct {
 // keyFinder takes a condition apart. lossy marks the terms that the keys found
 // say less than.
 type keyFinder struct {
+	planner  *Planner
 	table    *catalog.Table
 	lossy    []bool
 	combined int  // pairs of alternatives
@@ -274,7 +278,7 @@ func (k *keyFinder) and(args []expr.Expr, term int) (alts []keyed, ok bool) {
 func (k *keyFinder) or(args []expr.Expr, term int) (alts []keyed, ok bool) {
 	for _, a := range args {
 		more, found := k.find(a, term)
-		if !found || len(alts)+len(more) > maxAlternatives {
+		if !found || len(alts)+len(more) > maxAlternatives || k.planner.alive() != nil {
 			return nil, false
 		}
 		alts = append(alts, more...)
@@ -380,8 +384,8 @@ func (k *keyFinder) in(e *expr.In, term int) ([]keyed, bool) {
 	if !ok {
 		return nil, false
 	}
-	for _, x := range e.List {
-		if !k.value(x, x.Type(), column) {
+	for i, x := range e.List {
+		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.value(x, x.Type(), column) || !constant(x) {
 			return nil, false
 		}
 	}

@@ -101,7 +101,7 @@ func (n *numbered) condition(x expr.Expr) condition {
 				c.of.add(l.number)
 			}
 		}
-		return true
+		return expr.HasColumns(e)
 	})
 	return c
 }

@@ -59,6 +59,9 @@ func (j *joining) lookUpJoin(kind plan.JoinKind, left *part, l *leaf, on []condi
 func (j *joining) lookUpKeys(t *logical.Table, left *part, l *leaf, on []condition) (keys []lookUpKey, rest []condition) {
 	known := map[int]bool{}
 	for _, c := range on {
+		if j.planner.alive() != nil {
+			return nil, on
+		}
 		lx, rx := j.equalSides(c, left.of, l.self)
 		if rx != nil {
 			if own, err := expr.MapColumns(rx, func(id logical.ColumnID) int { return id - t.Base }); err == nil {

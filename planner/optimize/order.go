@@ -43,6 +43,9 @@ func (j *joining) groupPart(g *group) (*part, error) {
 	}
 	conds := make([][]condition, len(order))
 	for _, c := range all {
+		if err := j.planner.alive(); err != nil {
+			return nil, err
+		}
 		last := lastOf(c.of)
 		if expr.VolatilityOf(c.Expr) == expr.Volatile {
 			last = len(order) - 1

@@ -72,7 +72,7 @@ func askedAlways(x expr.Expr, visit func(*expr.Subquery)) {
 			visit(x)
 			return false
 		}
-		return true
+		return expr.HasSubquery(x)
 	})
 }
 
@@ -307,6 +307,9 @@ func (p *Planner) asksTogether(x expr.Expr) bool {
 // lateConditions takes those out of some conditions that are judged behind the joins with what they ask for. EXISTS by itself, and
 // aggregates that are NULL without rows, have joins of their own.
 func (j *joining) lateConditions(conds []condition) (rest, late []condition) {
+	if !slices.ContainsFunc(conds, func(c condition) bool { return expr.HasSubquery(c.Expr) }) {
+		return conds, nil
+	}
 	for _, c := range conds {
 		x := c.Expr
 		if not, ok := x.(*expr.Not); ok {

@@ -187,7 +187,7 @@ func Remote(x expr.Expr) bool {
 			ok = ok && !expr.HasSubquery(e)
 			return false
 		}
-		return ok
+		return ok && expr.HasSubquery(e)
 	})
 	return ok
 }

@@ -80,6 +80,9 @@ func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 	}
 	together := map[items][]condition{}
 	for _, c := range g.conds {
+		if j.planner.alive() != nil { // the next step fails
+			break
+		}
 		if of := sets(c.of); bits.OnesCount32(uint32(of)) > 1 {
 			if together[of] == nil {
 				s.ties = append(s.ties, of)
@@ -145,6 +148,9 @@ func saysKey(a *plan.Access, base logical.ColumnID, c condition) bool {
 func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func(leaves) items) (out []keyedJoin) {
 	given := map[int]items{} // by column: who has its value; nobody where the relation's own conditions say it
 	for _, c := range conds {
+		if j.planner.alive() != nil {
+			return nil
+		}
 		e, ok := j.equality(c)
 		if !ok || e.left != l && e.right != l {
 			continue

@@ -147,8 +147,11 @@ func (j *joining) join(r *logical.Join, below bool) (node, error) {
 		return nil, err
 	}
 	if r.Kind == plan.InnerJoin {
-		g := &group{}
-		g.add(left)
+		g, ok := left.(*group) // it is not copied for each of thousands of tables
+		if !ok {
+			g = &group{}
+			g.add(left)
+		}
 		g.add(right)
 		g.conds = append(g.conds, on...)
 		return g, nil

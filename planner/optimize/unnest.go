@@ -143,7 +143,7 @@ func (j *joining) onlySubquery(x expr.Expr) *expr.Subquery {
 			found = s
 			count++
 		}
-		return count < 2
+		return count < 2 && expr.HasSubquery(x)
 	})
 	if count != 1 || len(found.Args) == 0 {
 		return nil

@@ -65,6 +65,9 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	if q.set == nil {
 		return q.value, nil
 	}
+	if err := r.Env.Spend(int64(len(r.Env.Params)) * datum.SlotBytes); err != nil {
+		return datum.Datum{}, err
+	}
 	q.params = append(q.params[:0], r.Env.Params...)
 	r.bind(q.params, s, args)
 	return q.set.test(r, s)
