@@ -206,12 +206,6 @@ func (in *copyInput) release() {
 	}
 }
 
-// contextMeter refuses when its context has ended.
-type contextMeter struct{ ctx context.Context }
-
-// Spend implements datum.Meter.
-func (m contextMeter) Spend(int64) error { return context.Cause(m.ctx) }
-
 // copyOut sends all rows to the client as the data of COPY TO.
 func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 	client, err := r.s.copier()
@@ -219,13 +213,14 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		return session.Completion{}, err
 	}
 	c := r.plan.Copy
-	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: contextMeter{ctx}}
+	writing := r.writing(ctx)
+	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: &valueMeter{ctx: writing}}
 	if err := client.CopyOut(len(c.Columns), c.Options.Binary); err != nil {
 		return session.Completion{}, err
 	}
 	start := w.AppendStart(nil)
 	if len(start) > 0 && !c.Options.Binary {
-		if err := client.WriteCopy(ctx, int64(len(start)), func(b []byte) []byte { return append(b, start...) }); err != nil {
+		if err := client.WriteCopy(writing, int64(len(start)), func(b []byte) []byte { return append(b, start...) }); err != nil {
 			return session.Completion{}, err
 		}
 		start = nil
@@ -245,7 +240,7 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		}
 		if !ok {
 			if c.Options.Binary {
-				if err := client.WriteCopy(ctx, 0, func(b []byte) []byte { return w.AppendEnd(begin(b)) }); err != nil {
+				if err := client.WriteCopy(writing, 0, func(b []byte) []byte { return w.AppendEnd(begin(b)) }); err != nil {
 					return session.Completion{}, err
 				}
 			}
@@ -255,7 +250,7 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		for i := range row {
 			least += row[i].LeastBytes()
 		}
-		if err := client.WriteCopy(ctx, least, appendRow); err != nil {
+		if err := client.WriteCopy(writing, least, appendRow); err != nil {
 			return session.Completion{}, err
 		}
 	}

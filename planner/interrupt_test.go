@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/execute/memory"
 )
 
@@ -127,5 +129,27 @@ func TestParametersHeedTheTimeout(t *testing.T) {
 	time.Sleep(2 * time.Millisecond)
 	if err := meter.Spend(1); err != errTimeout {
 		t.Errorf("got %v", err)
+	}
+}
+
+// cancelling is a sink whose client cancels while a long row is written.
+type cancelling struct {
+	s      session.Session
+	cancel func()
+	format *datum.Format
+}
+
+func (c *cancelling) Columns([]session.Column) error { c.format = c.s.Format(); return nil }
+func (c *cancelling) Row([]datum.Datum) error        { c.cancel(); return c.format.Meter.Spend(1) }
+
+// A cancel ends the writing of a row, unless the statement has taken effect.
+func TestWritingOfRowsCanBeEnded(t *testing.T) {
+	c := sessionWithTable(t)
+	for _, step := range [][2]string{{"INSERT INTO t VALUES (1) RETURNING id", ""}, {"SELECT id FROM t", "57014"}} {
+		ctx, cancel := context.WithCancel(t.Context())
+		_, err := c.s.Query(ctx, session.Text{SQL: step[0]}, 0, 1, &cancelling{s: c.s, cancel: cancel})
+		if c.end(t.Context(), err); (err == nil) != (step[1] == "") || err != nil && sqlState(err) != step[1] {
+			t.Errorf("%s: %v", step[0], err)
+		}
 	}
 }

@@ -122,7 +122,9 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 	query := &ast.Select{}
 	for i, a := range args {
 		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // of a domain, whose modifier says what it means
-			value, err := datum.ParseText(text.Text, types[i], s.Format())
+			format := *s.now.format
+			format.Meter = &valueMeter{ctx: ctx}
+			value, err := datum.ParseText(text.Text, types[i], &format)
 			if err != nil {
 				return nil, bind.At(err, a)
 			}

@@ -305,6 +305,7 @@ func (r *running) drain(ctx context.Context, limit int64, sink session.Sink) (se
 	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
 		return r.copyOut(ctx)
 	}
+	r.s.meter.ctx = r.writing(ctx)
 	for n := int64(0); ; n++ {
 		if limit > 0 && n == limit && r.columns != nil {
 			return session.Completion{Suspended: true}, nil
@@ -323,4 +324,16 @@ func (r *running) drain(ctx context.Context, limit int64, sink session.Sink) (se
 			return session.Completion{}, err
 		}
 	}
+}
+
+// writing is what ends the writing of the statement's rows. Nothing does where it may have taken effect: its client
+// would hear that it was cancelled.
+func (r *running) writing(ctx context.Context) context.Context {
+	if inner, ok := r.result.(*nested); ok {
+		r = &inner.running
+	}
+	if r.s.tx.block == explicit || r.plan == nil || r.plan.Reads {
+		return ctx
+	}
+	return context.Background()
 }

@@ -48,7 +48,7 @@ type Session struct {
 	computed   memory.Hold           // for values that expressions have made for one row
 	input      datum.Format          // see inputFormat
 	output     datum.Format          // see Format
-	meter      sessionMeter          // of output
+	meter      valueMeter            // of output
 	skimmed    []*statement          // of the simple query that is executed, as they were read
 	portals    map[string]*portal
 	active     *portal // the one that Execute runs
@@ -100,28 +100,27 @@ func (s *Session) logger() *slog.Logger { return s.backend.cfg.Logger }
 
 // Format says how values are written as text now.
 func (s *Session) Format() *datum.Format {
-	s.output, s.meter = *s.now.format, sessionMeter{s: s}
+	s.output, s.meter = *s.now.format, valueMeter{timeout: s.now.timeout}
 	s.output.Meter = &s.meter
 	return &s.output
 }
 
-// sessionMeter ends the reading and writing of long values with the call that runs. Parameters are read
-// between two calls: they have a time-out of their own.
-type sessionMeter struct {
-	s     *Session
-	since time.Time
+// valueMeter ends the reading of long parameters, and the writing of long results.
+type valueMeter struct {
+	ctx context.Context // see running.writing; nil: parameters are read
+	// Parameters are read between two calls of the session, so they have a time-out of their own.
+	timeout time.Duration
+	since   time.Time
 }
 
 // Spend implements datum.Meter.
-func (m *sessionMeter) Spend(int64) error {
-	if m.s.ctx != nil {
-		return context.Cause(m.s.ctx)
-	}
-	now := time.Now() // as the deadline of a context
-	if m.since.IsZero() {
-		m.since = now
-	}
-	if most := m.s.now.timeout; most > 0 && now.Sub(m.since) > most {
+func (m *valueMeter) Spend(int64) error {
+	switch {
+	case m.ctx != nil:
+		return context.Cause(m.ctx)
+	case m.since.IsZero():
+		m.since = time.Now()
+	case m.timeout > 0 && time.Since(m.since) > m.timeout:
 		return errTimeout
 	}
 	return nil
