@@ -198,7 +198,11 @@ func (r *resolver) alternative(a *Alternative) error {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "the statement names more than %d keys", MaxObjects)
 	}
 	if len(a.Prefix) == len(r.table.PrimaryKey) {
+		r.ids = slices.Grow(r.ids, len(prefixes))
 		for _, p := range prefixes {
+			if err := r.env.Spend(keyWork); err != nil {
+				return err
+			}
 			r.ids = append(r.ids, object.ID(p))
 		}
 		return nil
