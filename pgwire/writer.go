@@ -104,12 +104,12 @@ func (w *writer) rowDescription(cols []session.Column, formats []int16) {
 // dataRow queues a row. A row that no message can hold is 54000, one that there is no
 // memory for 53200, and nothing of it is queued.
 func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []session.Column, formats []int16, f *datum.Format) error {
-	if err := w.makeRoom(ctx, values); err != nil {
-		return err
-	}
 	var meter datum.Meter
 	if f != nil {
 		meter = f.Meter
+	}
+	if err := w.makeRoom(ctx, values, meter); err != nil {
+		return err
 	}
 	start := len(w.buf)
 	b := append(w.buf, 'D', 0, 0, 0, 0, byte(len(values)>>8), byte(len(values)))
@@ -139,8 +139,8 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 	return nil
 }
 
-// makeRoom takes the memory of a large row before it is encoded.
-func (w *writer) makeRoom(ctx context.Context, values []datum.Datum) error {
+// makeRoom takes the memory of a large row before it is encoded. It waits for that no longer than the statement may take.
+func (w *writer) makeRoom(ctx context.Context, values []datum.Datum, meter datum.Meter) error {
 	size := int64(7 + 4*len(values))
 	for i := range values {
 		size += values[i].LeastBytes()
@@ -150,6 +150,9 @@ func (w *writer) makeRoom(ctx context.Context, values []datum.Datum) error {
 	}
 	if size > maxOutputMessage {
 		return errRowTooLarge(size)
+	}
+	if m, ok := meter.(session.Meter); ok && m.Context() != nil {
+		ctx = m.Context()
 	}
 	if err := w.memory.Set(ctx, int64(len(w.buf))+size); err != nil {
 		return err

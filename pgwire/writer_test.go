@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/session"
 )
 
@@ -23,5 +24,27 @@ func TestEndedRowIsNotSent(t *testing.T) {
 	err = c.WriteCopy(ended, 0, func(b []byte) []byte { return append(b, "part"...) })
 	if !errors.Is(err, context.Canceled) || len(c.w.buf) > 0 {
 		t.Errorf("COPY: %d bytes are queued; error: %v", len(c.w.buf), err)
+	}
+}
+
+type statementMeter struct{ ctx context.Context }
+
+func (m statementMeter) Spend(int64) error        { return nil }
+func (m statementMeter) Context() context.Context { return m.ctx }
+
+// TestRowWaitsNoLongerThanItsStatement holds where others have the memory that a row needs.
+func TestRowWaitsNoLongerThanItsStatement(t *testing.T) {
+	budget := memory.New(memory.Config{Bytes: 16 << 20})
+	other := memory.Hold{Account: budget.Open()}
+	if err := other.Add(t.Context(), 6<<20); err != nil {
+		t.Fatal(err)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	w := writer{memory: memory.Hold{Account: budget.Open()}}
+	row := []datum.Datum{datum.NewText(strings.Repeat("x", 5<<20))}
+	err := w.dataRow(t.Context(), row, []session.Column{{Type: datum.Text}}, nil, &datum.Format{Meter: statementMeter{ended}})
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("error: %v", err)
 	}
 }

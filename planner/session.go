@@ -113,6 +113,9 @@ type valueMeter struct {
 	since   time.Time
 }
 
+// Context implements session.Meter.
+func (m *valueMeter) Context() context.Context { return m.ctx }
+
 // Spend implements datum.Meter.
 func (m *valueMeter) Spend(int64) error {
 	switch {

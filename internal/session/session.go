@@ -50,6 +50,13 @@ type Client interface {
 	ParameterStatus(name, value string)
 }
 
+// Meter is what the Meter of Session.Format may be.
+type Meter interface {
+	datum.Meter
+	// Context ends when the statement's rows are not to be written any more; nil before its first row.
+	Context() context.Context
+}
+
 // Copier is a Client that COPY can get data from, and send data to.
 type Copier interface {
 	// CopyIn asks the client for the data of so many columns.
