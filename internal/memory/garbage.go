@@ -54,10 +54,10 @@ func (g *garbage) collect() <-chan struct{} {
 	return g.collected
 }
 
-// CheckHeap is for long computations, from time to time: estimates may be wrong. Where the heap is beyond Config.HeapBytes it waits for a
-// collection, and fails with 53200 if that has not helped.
+// CheckHeap is for long computations, from time to time: estimates may be wrong. Where the heap is well beyond the runtime's limit it
+// waits for a collection, and fails with 53200 if the heap is beyond Config.HeapBytes then.
 func (b *Budget) CheckHeap() error {
-	if _, used := heap(); b.heapBytes == 0 || used <= b.heapBytes {
+	if limit, used := heap(); b.heapBytes == 0 || used <= b.heapBytes && used-limit <= limit/16 {
 		return nil
 	}
 	<-b.garbage.collect()
