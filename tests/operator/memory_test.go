@@ -147,7 +147,8 @@ func TestOneValueManyTimes(t *testing.T) {
 	harness.MustExec(t, conn, repeated("CREATE TABLE large (id int PRIMARY KEY, v text); CREATE TABLE wide (id int PRIMARY KEY, v text, {columns})", "", times))
 	harness.MustExec(t, conn, "INSERT INTO large SELECT g, repeat(g::text, 3000000) FROM generate_series(1, 4) g")
 	harness.MustExec(t, conn, "INSERT INTO wide SELECT * FROM large WHERE id = 1")
-	statements := []string{repeated("DELETE FROM large RETURNING {v}", "", times), repeated("UPDATE wide SET {set} WHERE id = 1", "", times)}
+	harness.MustExec(t, conn, "CREATE TABLE middling AS SELECT repeat(g::text, 30000) AS v FROM generate_series(10, 40) g")
+	statements := []string{repeated("SELECT {max} FROM middling", "", 1500), repeated("DELETE FROM large RETURNING {v}", "", times), repeated("UPDATE wide SET {set} WHERE id = 1", "", times)}
 	for _, sql := range repeating {
 		statements = append(statements, repeated(sql, "large", times), repeated(sql, "(SELECT repeat(g::text, 3000000) AS v FROM generate_series(1, 4) g OFFSET 0) made", times))
 	}

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"cmp"
 	"container/heap"
 	"slices"
 	"sort"
@@ -181,8 +182,7 @@ func (g *Gatherer) addToFirst() error {
 	if g.prog.Sorted != nil {
 		if !f.wantsRow(g.worker.Row, g.prog.Sorted) {
 			if f.enough {
-				g.Finish()
-				return ErrEnough
+				return cmp.Or(g.Finish(), ErrEnough)
 			}
 			return nil
 		}

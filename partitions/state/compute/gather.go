@@ -167,11 +167,11 @@ func exact(values []datum.Datum) bool {
 }
 
 // Finish sends what was gathered when all objects were visited.
-func (g *Gatherer) Finish() {
+func (g *Gatherer) Finish() (err error) {
 	g.Finished = true
 	switch {
 	case g.groups != nil:
-		g.sendGroups()
+		err = g.sendGroups()
 		g.groups = nil
 	case g.first != nil:
 		for _, row := range g.first.sorted() {
@@ -179,4 +179,5 @@ func (g *Gatherer) Finish() {
 		}
 		g.first = nil
 	}
+	return err
 }

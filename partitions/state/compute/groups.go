@@ -83,7 +83,7 @@ func (g *groups) find(w *Worker) (*group, error) {
 	}
 	n := g.byKey[string(key)]
 	if n == nil {
-		if err := w.Env.Copies(3, bytes); err != nil { // the values, their place in byKey, and what is sent
+		if err := w.Env.Copies(2, bytes); err != nil { // the values, and their place in byKey
 			return nil, err
 		}
 		n = g.add(w.Values, len(key))
@@ -98,7 +98,7 @@ func (g *Gatherer) addToGroup() error {
 	if err != nil {
 		return err
 	}
-	bytes := 0
+	bytes, asked := 0, n.bytes
 	for i, a := range g.prog.Aggregates {
 		if g.groups.args, err = a.Step(n.states[i], &g.worker.Env, g.groups.args); err != nil {
 			return err
@@ -106,13 +106,21 @@ func (g *Gatherer) addToGroup() error {
 		if g.groups.large[i] {
 			bytes += n.states[i].Size()
 		}
+		if bytes-asked > keptOut { // a thousand states may have grown by a little each
+			if err := g.worker.reserve(int64(bytes - asked)); err != nil {
+				return err
+			}
+			asked = bytes
+		}
 	}
 	g.groups.bytes += bytes - n.bytes
 	n.bytes = bytes
 	if g.groups.bytes <= g.bound {
 		return nil
 	}
-	g.sendGroups()
+	if err := g.sendGroups(); err != nil {
+		return err
+	}
 	g.groups.clear()
 	return g.full()
 }
@@ -128,14 +136,18 @@ func (g *Gatherer) Count(n int64) error {
 }
 
 // sendGroups sends the groups as they are.
-func (g *Gatherer) sendGroups() {
+func (g *Gatherer) sendGroups() error {
 	w := g.worker
 	for _, n := range g.groups.inOrder {
 		w.Values = append(w.Values[:0], n.key...)
 		for _, s := range n.states {
 			w.Values = s.AppendPartial(w.Values)
 		}
-		w.Out = datum.AppendTuple(w.Out[:0], w.Values)
-		g.Send(w.keep(w.Out))
+		row, err := w.Encode(datum.TupleBytes(w.Values))
+		if err != nil {
+			return err
+		}
+		g.Send(w.keep(row))
 	}
+	return nil
 }

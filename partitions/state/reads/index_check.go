@@ -43,7 +43,9 @@ func (m *Partition) CheckIndexes() error {
 
 // checkIndexes answers a read that asks for what does not agree.
 func (q *Query) checkIndexes(ctx context.Context) error {
-	q.gather.Finish()
+	if err := q.gather.Finish(); err != nil {
+		return err
+	}
 	err := indexes.Check(ctx, q.t, q.visibleState.Reader, func(x command.Mismatch) error {
 		if int64(len(q.gather.Rows)) == q.read.Limit {
 			return compute.ErrEnough

@@ -133,8 +133,7 @@ func (q *Query) visit() error {
 		return err
 	}
 	q.upto = ""
-	q.gather.Finish()
-	return nil
+	return q.gather.Finish()
 }
 
 func (q *Query) visitTargets() error {
