@@ -24,6 +24,8 @@ const (
 	maxDigitBytes = 64
 	// maxUpdatedBytes bounds the rows that are updated together. None of them is a large one.
 	maxUpdatedBytes = 1 << 20
+	// maxCopiedBytes bounds what rows that are written or returned may have beyond those that were there, or were sent.
+	maxCopiedBytes = 4 << 20
 	// maxNodes bounds the nodes of expressions that are evaluated, for all targets together: some
 	// milliseconds.
 	maxNodes = 1 << 17
@@ -250,9 +252,9 @@ func (m *Machine) Bounded(body command.Body) bool {
 	}
 	switch b := body.(type) {
 	case *command.Write:
-		return m.bounded(v, b) && !m.heavy(b)
+		return m.bounded(v, b) && !m.heavy(v, b)
 	case *command.Prepare:
-		return len(b.Part.Ranges) == 0 && !(len(b.Part.Writes) == 1 && m.heavy(b.Part.Writes[0])) &&
+		return len(b.Part.Ranges) == 0 && !(len(b.Part.Writes) == 1 && m.heavy(v, b.Part.Writes[0])) &&
 			!slices.ContainsFunc(b.Part.Writes, func(w *command.Write) bool { return w == nil || !m.bounded(v, w) })
 	}
 	return true
@@ -277,29 +279,40 @@ func (m *Machine) bounded(v *schema.Schema, w *command.Write) bool {
 }
 
 // heavy reports whether the rows that a Write updates, or looks at before it deletes them, are more than an entry has time to read, decode and encode
-// again, as far as can be read now.
-func (m *Machine) heavy(w *command.Write) bool {
+// again, as far as can be read now; or whether it may make much of little: of one value in many rows or columns.
+func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	space := m.Reading.Load()
-	if space == nil || w == nil || w.Kind != command.Update && w.Conflict != command.ConflictUpdates && !m.looksAtDeleted(w) {
+	if space == nil || w == nil || v.Tables[w.Table] == nil || len(w.Program) > compute.MaxBoundedBytes {
 		return false
 	}
-	rows, bytes := objects.Store{Reader: space, Cache: &m.Cache}, 0 // where apply finds them again
+	prog, err := m.Programs.Get(w.Program)
+	if err != nil {
+		return false
+	}
+	reads := w.Kind == command.Update || w.Conflict == command.ConflictUpdates || w.Kind == command.Delete && (prog.Filter != nil || len(prog.Project) > 0)
+	if !reads && prog.Copies == 0 {
+		return false
+	}
+	missing := v.Tables[w.Table].MissingBytes
+	longest := max(len(w.Program), missing)
+	for i := range w.Context.Params {
+		longest = max(longest, int(datum.TupleBytes(w.Context.Params[i:i+1])))
+	}
+	rows, bytes, copied := objects.Store{Reader: space, Cache: &m.Cache}, 0, 0 // where apply finds them again
 	for i := range w.Targets {
-		r, _, err := rows.Object(w.Targets[i].ID)
-		if bytes += len(r.Row); err != nil || bytes > maxUpdatedBytes || len(r.Row) >= storage.LargeValue {
+		row := len(w.Targets[i].Row)
+		if reads {
+			r, _, err := rows.Object(w.Targets[i].ID)
+			if bytes += len(r.Row); err != nil || bytes > maxUpdatedBytes || len(r.Row) >= storage.LargeValue {
+				return true
+			}
+			row = max(row, len(r.Row))
+		}
+		if copied += missing + prog.Copies*max(row, longest); copied > maxCopiedBytes {
 			return true
 		}
 	}
 	return false
-}
-
-// looksAtDeleted reports whether a Write deletes rows and has conditions on them, or returns them.
-func (m *Machine) looksAtDeleted(w *command.Write) bool {
-	if w.Kind != command.Delete || len(w.Program) == 0 {
-		return false
-	}
-	prog, err := m.Programs.Get(w.Program)
-	return err == nil && (prog.Filter != nil || len(prog.Project) > 0)
 }
 
 func smallParameters(params []datum.Datum) bool {

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,6 +29,14 @@ func TestLogHasNoFilters(t *testing.T) {
 	all := []command.Span{command.TableSpan(staticTable)}
 	long := update(columnS)
 	long.Context.Params = []datum.Datum{datum.NewText(strings.Repeat("x", maxParameterBytes+1))}
+	value := expr.NewParam(0, datum.Text)
+	copying := func(rows int, p command.Program) *command.Write {
+		w := update(value)
+		w.Program, w.Targets = command.EncodeProgram(&p), slices.Repeat(w.Targets, rows)
+		w.Context.Params = []datum.Datum{datum.NewText(strings.Repeat("x", maxParameterBytes))}
+		return w
+	}
+	set := []command.Assignment{{Column: 2, Value: value}}
 	for _, c := range []struct {
 		what string
 		body command.Body
@@ -38,6 +47,10 @@ func TestLogHasNoFilters(t *testing.T) {
 		{"a regular expression", filtered(remove(staticTable, 1, 0), matches), false},
 		{"a text of any length", update(must(expr.NewFunction("repeat", columnS, number(1000000)))), false},
 		{"long parameters", long, false},
+		{"a value in a few rows", copying(10, command.Program{Set: set}), true},
+		{"a value in many rows", copying(100, command.Program{Set: set}), false},
+		{"a value in many columns", copying(1, command.Program{Set: slices.Repeat(set, 100)}), false},
+		{"a value that is returned many times", copying(1, command.Program{Project: slices.Repeat([]expr.Expr{value}, 100)}), false},
 		{"what a transaction writes", &command.Prepare{Part: command.Part{Writes: []*command.Write{increment(staticTable, 1, 0)}}}, true},
 		{"what it has read of ranges", &command.Prepare{Part: command.Part{Ranges: []command.Range{{Table: staticTable, Spans: all}}}}, false},
 		{"its regular expression", &command.Prepare{Part: command.Part{Writes: []*command.Write{filtered(remove(staticTable, 1, 0), matches)}}}, false},

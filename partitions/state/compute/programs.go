@@ -48,7 +48,10 @@ type Program struct {
 	// counts its nodes then.
 	Nodes   int
 	Bounded bool
-	bytes   int // about what it takes of memory, with its key in a Cache
+	// Copies counts the values of variable length that a bounded Write sets or returns, beside the first mention of each column. Each may be as
+	// long as a row, a parameter or a constant.
+	Copies int
+	bytes  int // about what it takes of memory, with its key in a Cache
 }
 
 // nodeBytes is about what a node of an expression takes.
@@ -85,6 +88,9 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	}
 	for _, e := range p.Project {
 		weigh(e)
+	}
+	if p.Bounded {
+		p.Copies = p.copies()
 	}
 	p.Unsteady = expr.VolatilityOf(p.Filter) == expr.Volatile
 	p.Conditions = conditionsOf(p.Filter, p.Unsteady)
@@ -145,6 +151,24 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	p.Early = datum.ColumnsOf(early)
 	p.Filtered = p.Early.End()
 	return p, nil
+}
+
+func (p *Program) copies() (n int) {
+	named := make(map[int]bool)
+	count := func(e expr.Expr) {
+		if c, plain := e.(*expr.Column); plain && !named[c.Index] {
+			named[c.Index] = true
+		} else if e.Type().Len() < 0 {
+			n++
+		}
+	}
+	for _, s := range p.Set {
+		count(s.Value)
+	}
+	for _, e := range p.Project {
+		count(e)
+	}
+	return n
 }
 
 // plainColumns are the columns of the table that Project consists of; nil where a read computes more of rows than these, or sends one twice:

@@ -247,7 +247,7 @@ func (q *Query) makeChunk(s command.Span, old *columns.Chunk) (*columns.Chunk, e
 			made.End = object.ID(w.ID)
 			break
 		}
-		size += len(w.Record.Row)
+		size += len(w.Record.Row) + q.t.MissingBytes
 		if err := q.worker.Env.Spend(compute.RowWork + int64(len(w.Record.Row))); err != nil {
 			return nil, err
 		}

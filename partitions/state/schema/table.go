@@ -30,6 +30,8 @@ type Table struct {
 	Indexed datum.Columns
 	Keyed   int // the indexes that have the same column of variable length, of that which is in most
 	Unbuilt []object.OID
+	// MissingBytes is how much larger than it is stored a row may be: by the values of columns that were added later.
+	MissingBytes int
 }
 
 // NewTable prepares a descriptor; it fails where parts of it cannot be decoded.
@@ -50,7 +52,7 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 			if err != nil {
 				return nil, err
 			}
-			t.Missing[i] = d
+			t.Missing[i], t.MissingBytes = d, t.MissingBytes+len(c.Missing)
 		}
 	}
 	used := make(map[int]bool)
