@@ -242,10 +242,8 @@ func (j *joiner) try(i int) (more bool, err error) {
 	if err := w.Env.Spend(compute.RowWork); err != nil {
 		return false, err
 	}
-	if t.Cond != nil {
-		if ok, err := w.Holds(t.Cond); err != nil || !ok {
-			return true, err
-		}
+	if ok, err := w.Holds(t.Cond); err != nil || !ok {
+		return true, err
 	}
 	t.matched = true
 	if t.Kind.LeftOnly() {
@@ -340,10 +338,8 @@ func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more boo
 		if err := t.t.Decode(it.Record, w.Row[t.Base:t.Base+t.t.Width], t.needed, j.q.schema.Partition); err != nil {
 			return err
 		}
-		if t.Filter != nil {
-			if ok, err = w.Holds(t.Filter); err != nil {
-				return err
-			}
+		if ok, err = w.Holds(t.Filter); err != nil {
+			return err
 		}
 		if !ok {
 			continue
