@@ -42,6 +42,7 @@ type extreme struct {
 	fold
 	env  *Env
 	sign int
+	told int64 // bytes of the largest state that memory was asked for: each takes the place of the last one
 }
 
 func startMax(env *Env, _ *Aggregate) Accumulator { return &extreme{env: env, sign: 1} }
@@ -54,8 +55,11 @@ func (x *extreme) Merge(p []datum.Datum) error {
 	if len(p) < 1 || p[0].IsNull() || !x.state.IsNull() && x.sign*datum.Compare(p[0], x.state) <= 0 {
 		return nil
 	}
-	if err := x.env.Copies(2, datum.TupleBytes(p[:1])); err != nil { // the state, and what is sent of it
-		return err
+	if more := datum.TupleBytes(p[:1]) - x.told; more > smallValue {
+		if err := x.env.Copies(2, more); err != nil { // the state, and what is sent of it
+			return err
+		}
+		x.told += more
 	}
 	x.state = p[0].Clone()
 	return nil
