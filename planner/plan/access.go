@@ -187,6 +187,20 @@ type resolver struct {
 	env   *expr.Env
 	ids   []object.ID
 	spans []command.Span
+	made  int64 // bytes of keys that no memory was asked for yet
+}
+
+// askedAtOnce is how many bytes of keys are made between two requests for memory.
+const askedAtOnce = 1 << 20
+
+// count is called for each key, or part of one: a long value may be in each of them.
+func (r *resolver) count(bytes int) error {
+	if r.made += int64(bytes); r.made < askedAtOnce {
+		return r.env.Spend(keyWork)
+	}
+	made := r.made
+	r.made = 0
+	return r.env.Copies(2, made) // as an id, too
 }
 
 func (r *resolver) alternative(a *Alternative) error {
@@ -212,6 +226,9 @@ func (r *resolver) alternative(a *Alternative) error {
 		return err
 	}
 	for _, p := range prefixes {
+		if err := r.count(len(p) + len(lower.key) + len(upper.key)); err != nil {
+			return err
+		}
 		r.spans = append(r.spans, command.Span{Start: lower.id(p), End: upper.id(p)})
 	}
 	return nil
@@ -224,14 +241,14 @@ func (r *resolver) prefixes(a *Alternative) ([][]byte, error) {
 		return r.paired(a, prefixes[0])
 	}
 	for i := range a.Prefix {
-		values, err := a.Prefix[i].keys(r.env, r.keyType(i))
+		values, err := r.keys(&a.Prefix[i], r.keyType(i))
 		if err != nil {
 			return nil, err
 		}
 		if len(prefixes)*len(values) > MaxObjects {
 			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "the statement names more than %d keys", MaxObjects)
 		}
-		if prefixes, err = extend(r.env, prefixes, values); err != nil {
+		if prefixes, err = r.extend(prefixes, values); err != nil {
 			return nil, err
 		}
 	}
@@ -244,7 +261,7 @@ func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
 	for i := range a.Prefix {
 		v := &a.Prefix[i]
 		var values [][]byte
-		if err := v.each(r.env, r.keyType(i), func(key []byte, _ bool) { values = append(values, key) }); err != nil {
+		if err := r.each(v, r.keyType(i), func(key []byte, _ bool) { values = append(values, key) }); err != nil {
 			return nil, err
 		}
 		if prefixes == nil {
@@ -263,6 +280,9 @@ func (r *resolver) paired(a *Alternative, table []byte) ([][]byte, error) {
 				prefixes[n] = nil
 				continue
 			}
+			if err := r.count(len(key)); err != nil {
+				return nil, err
+			}
 			prefixes[n] = append(prefixes[n], key...)
 		}
 	}
@@ -275,11 +295,11 @@ func (r *resolver) keyType(i int) datum.Type { return r.table.Columns[r.table.Pr
 const keyWork = 64
 
 // extend appends each value to each prefix.
-func extend(env *expr.Env, prefixes, values [][]byte) ([][]byte, error) {
+func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 	out := make([][]byte, 0, len(prefixes)*len(values))
 	for _, p := range prefixes {
 		for _, v := range values {
-			if err := env.Spend(keyWork); err != nil {
+			if err := r.count(len(p) + len(v)); err != nil {
 				return nil, err
 			}
 			out = append(out, append(slices.Clip(p), v...))
@@ -290,9 +310,9 @@ func extend(env *expr.Env, prefixes, values [][]byte) ([][]byte, error) {
 
 // keys evaluates the possible values of a column, as parts of keys; those that it cannot
 // have are left out.
-func (v *KeyValues) keys(env *expr.Env, t datum.Type) ([][]byte, error) {
+func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	var out [][]byte
-	err := v.each(env, t, func(key []byte, ok bool) {
+	err := r.each(v, t, func(key []byte, ok bool) {
 		if ok {
 			out = append(out, key)
 		}
@@ -302,13 +322,13 @@ func (v *KeyValues) keys(env *expr.Env, t datum.Type) ([][]byte, error) {
 
 // each evaluates the values of a column, as parts of keys, in their order: nil, and not ok, where
 // the column cannot have one.
-func (v *KeyValues) each(env *expr.Env, t datum.Type, f func(key []byte, ok bool)) error {
-	lower, upper, err := v.Range.edges(env, t)
+func (r *resolver) each(v *KeyValues, t datum.Type, f func(key []byte, ok bool)) error {
+	lower, upper, err := v.Range.edges(r.env, t)
 	if err != nil {
 		return err
 	}
 	add := func(d datum.Datum) error {
-		if err := env.Spend(keyWork); err != nil {
+		if err := r.count(int(datum.TupleBytes([]datum.Datum{d}))); err != nil {
 			return err
 		}
 		d, ok := exact(d, t)
@@ -325,7 +345,7 @@ func (v *KeyValues) each(env *expr.Env, t datum.Type, f func(key []byte, ok bool
 		return err
 	}
 	if v.Array != nil {
-		d, err := v.Array.Eval(env)
+		d, err := v.Array.Eval(r.env)
 		if err != nil || d.IsNull() {
 			return err
 		}
@@ -337,7 +357,7 @@ func (v *KeyValues) each(env *expr.Env, t datum.Type, f func(key []byte, ok bool
 		return nil
 	}
 	for _, x := range v.Exprs {
-		d, err := x.Eval(env)
+		d, err := x.Eval(r.env)
 		if err == nil {
 			err = add(d)
 		}

@@ -12,6 +12,8 @@ import (
 const (
 	firstBatch = 32
 	mostBatch  = 512
+	// batchBytes ends a batch of large rows.
+	batchBytes = 2 << 20
 	// fewLookUps cost less than it does to find out whether they pay.
 	fewLookUps = 2 * mostBatch
 )
@@ -61,9 +63,10 @@ func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
 // fill reads the next batch, and then what may match it.
 func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	r.right.clear()
+	r.run.Values.Release() // the keys of the last batch
 	l.rows, l.at, l.size = l.rows[:0], 0, min(max(firstBatch, 2*l.size), mostBatch)
 	elems := make([][]datum.Datum, len(r.plan.LeftKeys))
-	for len(l.rows) < l.size && !l.ended {
+	for bytes := int64(0); len(l.rows) < l.size && bytes < batchBytes && !l.ended; {
 		row, ok, err := r.left.Next(ctx)
 		if err != nil {
 			return err
@@ -72,9 +75,11 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 			l.ended = true
 			break
 		}
-		if err := r.memory.Need(ctx, RowBytes(row)); err != nil {
+		size := RowBytes(row)
+		if err := r.memory.Need(ctx, size); err != nil {
 			return err
 		}
+		bytes += size
 		l.rows = append(l.rows, Clone(row))
 		whole, err := r.keyOf(row, r.plan.LeftKeys)
 		if err != nil {
