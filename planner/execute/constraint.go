@@ -178,9 +178,13 @@ func (e *Execution) upholdKeys(ctx context.Context, c *constraints, changes []ro
 				if err := look(ctx, i); err != nil {
 					return err
 				}
+				var err error
 				if values, ok := valuesOf(change.new, k.Columns); ok {
-					e.later(c.table, k.OID, deferredKey{values: string(datum.AppendTuple(nil, values))})
-				} else if err := e.matchFull(c.table, k, change.new); err != nil {
+					err = e.later(ctx, c.table, k.OID, deferredKey{values: string(datum.AppendTuple(nil, values))})
+				} else {
+					err = e.matchFull(c.table, k, change.new)
+				}
+				if err != nil {
 					return err
 				}
 			}

@@ -56,8 +56,8 @@ func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) b
 	return deferred
 }
 
-// later keeps something of a deferred constraint of table for its check.
-func (e *Execution) later(table *catalog.Table, constraint object.OID, key deferredKey) {
+// later keeps something of a deferred constraint of table for its check. It takes the memory at once: each of many constraints keeps a copy.
+func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
 	t := e.tx
 	if len(t.deferred) == 0 {
 		t.deferred = make(map[object.OID]*deferredConstraint)
@@ -73,6 +73,7 @@ func (e *Execution) later(table *catalog.Table, constraint object.OID, key defer
 		d.keys[key] = struct{}{}
 		t.deferredBytes += key.size()
 	}
+	return t.keep(ctx)
 }
 
 // SetConstraints is SET CONSTRAINTS: of some constraints, or of all where keys is nil. Those that are not

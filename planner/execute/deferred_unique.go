@@ -47,10 +47,13 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 			continue
 		}
 		if old != "" {
-			e.later(t, x.OID, deferredKey{row: before, entry: old})
+			err = e.later(ctx, t, x.OID, deferredKey{row: before, entry: old})
 		}
-		if now != "" {
-			e.later(t, x.OID, deferredKey{row: after})
+		if now != "" && err == nil {
+			err = e.later(ctx, t, x.OID, deferredKey{row: after})
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -171,7 +171,9 @@ func (e *Execution) followParents(ctx context.Context, c *constraints, changes [
 					continue
 				}
 				if action == catalog.NoAction && e.tx.defers(r.Key.OID, r.Key.Deferrable, r.Key.Deferred) {
-					e.later(r.Table, r.Key.OID, deferredKey{values: string(datum.AppendTuple(nil, lost.old)), lost: true})
+					if err := e.later(ctx, r.Table, r.Key.OID, deferredKey{values: string(datum.AppendTuple(nil, lost.old)), lost: true}); err != nil {
+						return err
+					}
 					continue
 				}
 				if err := e.followParent(ctx, c.table, r, action, lost); err != nil {
