@@ -248,7 +248,9 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		}
 		least := int64(0)
 		for i := range row {
-			least += row[i].LeastBytes()
+			if least += row[i].LeastBytes(); row[i].IsNull() {
+				least += int64(len(c.Options.Null))
+			}
 		}
 		if err := client.WriteCopy(writing, least, appendRow); err != nil {
 			return session.Completion{}, err
