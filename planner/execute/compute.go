@@ -281,7 +281,10 @@ func (w *writing) evaluate(ctx context.Context, from Snapshot, g group, e *comma
 		if a.got, a.err = w.x.evaluate(ctx, from, g.part, w.table, e, w.f); a.err == nil {
 			a.err = w.hold(ctx, a.got)
 		}
-		if a.err != nil || a.got.Result == nil || len(a.got.Result.Rest) == 0 {
+		if a.err != nil {
+			return append(out, computed{group: g, err: a.err}) // without the answer, for which there may be no memory
+		}
+		if a.got.Result == nil || len(a.got.Result.Rest) == 0 {
 			return append(out, a)
 		}
 		rest := *cmd
@@ -300,6 +303,9 @@ func (w *writing) hold(ctx context.Context, got *command.Evaluation) error {
 	size := int64(len(got.Effects)) * effectBytes
 	for i := range got.Effects {
 		size += int64(len(got.Effects[i].ID) + len(got.Effects[i].Row))
+	}
+	if got.Result != nil {
+		size += rowsBytes(got.Result.Rows)
 	}
 	w.evaluation.mu.Lock()
 	defer w.evaluation.mu.Unlock()
@@ -350,6 +356,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 			}
 		}
 		w.f.wrote(a.group, a.got.Result)
+		_ = w.evaluation.held.Add(ctx, -rowsBytes(a.got.Result.Rows)) // the output holds them from now on
 		if err := w.keep(ctx, a.group, a.got.Result); err != nil {
 			return err
 		}

@@ -455,9 +455,11 @@ func (r *scanRows) hold(ctx context.Context, bytes int64) error {
 }
 
 // chunkBytes is what the rows of a chunk take.
-func chunkBytes(c *command.Chunk) int64 {
+func chunkBytes(c *command.Chunk) int64 { return rowsBytes(c.Rows) }
+
+func rowsBytes(rows [][]byte) int64 {
 	n := int64(0)
-	for _, row := range c.Rows {
+	for _, row := range rows {
 		n += int64(len(row)) + 24
 	}
 	return n
