@@ -167,6 +167,47 @@ func TestOneValueManyTimes(t *testing.T) {
 	}
 }
 
+// TestOneValueInManyPlaces: nor is it copied for each of many rows, keys or constraints. And work on many large values, of which few are
+// needed at a time, is not refused.
+func TestOneValueInManyPlaces(t *testing.T) {
+	t.Parallel()
+	const limit, times = 512 << 20, 300
+	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	conn := harness.Connect(t, node)
+	const grouped = "WITH (placement = 'least_loaded', 'placement.group' = 'g', 'placement.group_name' = 'together')"
+	for _, sql := range []string{
+		repeated("CREATE TABLE wide (id int PRIMARY KEY, {columns}); INSERT INTO wide SELECT generate_series(1, 400)", "", 100),
+		"CREATE TABLE keyed (v text, n int, PRIMARY KEY (v, n)); CREATE TABLE parent (v text PRIMARY KEY)",
+		"CREATE TABLE short (id int PRIMARY KEY, v text); INSERT INTO short SELECT generate_series(1, 300), 'x'",
+		"CREATE TABLE child (v text" + strings.Repeat(" REFERENCES parent INITIALLY DEFERRED", times) + ")",
+		"CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added SELECT generate_series(1, 10000)",
+		"ALTER TABLE added ADD v text DEFAULT repeat('x', 60000)",
+		"CREATE TABLE one (g int PRIMARY KEY, v text) " + grouped + "; CREATE TABLE many (g int, n int, PRIMARY KEY (g, n)) " + grouped,
+		"INSERT INTO one VALUES (1, repeat('x', 200000)); INSERT INTO many SELECT 1, generate_series(1, 500)",
+	} {
+		harness.MustExec(t, conn, sql)
+	}
+	const large, numbers = "(SELECT repeat('x', 4000000))", "ANY (ARRAY(SELECT generate_series(1, 400)))"
+	const made = "(SELECT g, repeat(g::text, 100000) AS v FROM generate_series(100, 499) g OFFSET 0) made"
+	for _, c := range []struct{ sql, want string }{
+		{"PREPARE p (text) AS UPDATE wide SET " + strings.ReplaceAll(repeated("{set}", "", 100), "v", "$1") + " WHERE id = " + numbers +
+			"; EXECUTE p (repeat('x', 50000))", "53200"},
+		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, "53200"},
+		{"BEGIN; INSERT INTO child SELECT " + large, "53200"},
+		{"COPY (SELECT NULL" + strings.Repeat(", NULL", times) + ") TO STDOUT (NULL '" + strings.Repeat("x", 2000000) + "')", "53200"},
+		{"BEGIN; DELETE FROM short RETURNING repeat(v, 4000000)", "53200"},
+		{strings.Repeat("SELECT count(v) FROM added; ", 3), ""},
+		{"SELECT length(max(v) OVER ()) FROM " + made + " LIMIT 1", ""},
+		{"SELECT count(*) FROM one JOIN many USING (g) GROUP BY v, n % 2", ""},
+	} {
+		state := run(harness.Bounded(t), conn, c.sql)
+		if peak := node.PeakMemory(); peak > limit || state != c.want {
+			t.Fatalf("%.100s: %q, and the process has taken %d MiB", c.sql, state, peak>>20)
+		}
+		harness.MustExec(t, conn, "ROLLBACK")
+	}
+}
+
 // run executes a query string, reads what comes and returns the SQLSTATE.
 func run(ctx context.Context, conn *pgx.Conn, sql string) string {
 	results := conn.PgConn().Exec(ctx, sql)
