@@ -227,6 +227,8 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 	var wait sync.WaitGroup
 	slots := make(chan struct{}, r.x.cfg.Parallelism)
 	room := make([]command.Target, 0, len(r.items))
+	come := arrivals{held: r.held}
+	defer come.release() // hold takes it again where the answers are final
 	for i, g := range r.groups {
 		if ctx.Err() != nil {
 			break
@@ -246,6 +248,11 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 			growStack()
 			a := answer{group: g}
 			a.chunk, a.err = r.x.read(ctx, from, g.part, r.table, &read, r.f)
+			if a.err == nil {
+				if a.err = come.add(ctx, chunkBytes(a.chunk)); a.err != nil {
+					a.chunk = &command.Chunk{Cursor: a.chunk.Cursor} // for drop
+				}
+			}
 			r.answers[i] = a
 		}()
 	}
@@ -254,6 +261,29 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 		return interrupted(ctx, ctx.Err())
 	}
 	return nil
+}
+
+// arrivals holds the memory of answers as they come: there may be hundreds, each with a large row.
+type arrivals struct {
+	mu    sync.Mutex // guards what follows, and the account of held
+	held  *memory.Hold
+	bytes int64
+	err   error // the first refusal, which is that of all later ones
+}
+
+func (a *arrivals) add(ctx context.Context, bytes int64) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.err == nil {
+		if a.err = a.held.Add(ctx, bytes); a.err == nil {
+			a.bytes += bytes
+		}
+	}
+	return a.err
+}
+
+func (a *arrivals) release() {
+	_ = a.held.Add(context.Background(), -a.bytes) // what is given back is not refused
 }
 
 // refused takes a refusal for where objects live.
