@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+	"slices"
 	"sort"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -60,4 +62,58 @@ func OrderSpans(spans []Span, t object.TableID) []Span {
 		merged = append(merged, s)
 	}
 	return merged
+}
+
+// SpanSet is spans of any tables, ascending, of which none is empty and no two overlap.
+type SpanSet []Span
+
+// NewSpanSet makes a set of spans. They are not changed, but may be the set.
+func NewSpanSet(spans []Span) SpanSet {
+	ordered := true
+	for i, s := range spans {
+		ordered = ordered && s.Start < s.End && (i == 0 || spans[i-1].End <= s.Start)
+	}
+	if ordered {
+		return spans
+	}
+	spans = slices.Clone(spans)
+	slices.SortFunc(spans, func(a, b Span) int { return cmp.Compare(a.Start, b.Start) })
+	set := spans[:0]
+	for _, s := range spans {
+		if n := len(set); n > 0 && s.Start < set[n-1].End {
+			set[n-1].End = max(set[n-1].End, s.End)
+		} else if s.Start < s.End {
+			set = append(set, s)
+		}
+	}
+	return set
+}
+
+// from returns the spans that end behind an id.
+func (set SpanSet) from(id object.ID) SpanSet {
+	return set[sort.Search(len(set), func(i int) bool { return set[i].End > id }):]
+}
+
+// Has reports whether an id is in one of the spans.
+func (set SpanSet) Has(id object.ID) bool {
+	rest := set.from(id)
+	return len(rest) > 0 && rest[0].Start <= id
+}
+
+// Overlaps reports whether a span has an id in common with the set.
+func (set SpanSet) Overlaps(s Span) bool {
+	rest := set.from(s.Start)
+	return len(rest) > 0 && rest[0].Overlaps(s)
+}
+
+// Cover returns so many spans at most that have all ids of a set of one table, and those between some of its spans.
+func (set SpanSet) Cover(most int) []Span {
+	if len(set) <= most {
+		return set
+	}
+	cover := make([]Span, 0, most)
+	for some := range slices.Chunk(set, (len(set)+most-1)/most) {
+		cover = append(cover, Span{Start: some[0].Start, End: some[len(some)-1].End})
+	}
+	return cover
 }

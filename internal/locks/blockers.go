@@ -1,6 +1,8 @@
 package locks
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -139,25 +141,14 @@ func (t *Table) waitsFor(w *Request, o *owner) (waits bool) {
 }
 
 // covers reports whether an object is in the request's ranges.
-func (r *Request) covers(id object.ID) bool {
-	for _, s := range r.Spans {
-		if s.Start <= id && id < s.End {
-			return true
-		}
-	}
-	return false
-}
+func (r *Request) covers(id object.ID) bool { return r.ranges.Has(id) }
 
 // crosses reports whether ranges of two requests overlap.
 func (r *Request) crosses(o *Request) bool {
-	for _, a := range r.Spans {
-		for _, b := range o.Spans {
-			if a.Start < b.End && b.Start < a.End {
-				return true
-			}
-		}
+	if len(r.ranges) > len(o.ranges) {
+		r, o = o, r
 	}
-	return false
+	return slices.ContainsFunc(r.ranges, o.ranges.Overlaps)
 }
 
 // meets reports whether something that a request names is in another's ranges.

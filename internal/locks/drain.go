@@ -83,7 +83,7 @@ func (t *Table) Seize(r *Request) {
 
 // lockedIn lists the objects in spans that somebody has locked.
 func (t *Table) lockedIn(spans []command.Span) (ids []object.ID) {
-	r := &Request{Spans: spans}
+	r := &Request{Spans: spans, ranges: command.NewSpanSet(spans)}
 	for _, id := range r.tables() {
 		if table := t.tables[id]; table != nil {
 			for id := range table.objects {

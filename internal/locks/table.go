@@ -82,7 +82,8 @@ type Request struct {
 	// Spared keeps its locks where a command seizes those of all others.
 	Spared object.TransactionID
 
-	by     *owner // nil: a command
+	by     *owner          // nil: a command
+	ranges command.SpanSet // of Spans
 	state  state
 	ticket uint64
 	term   uint64
@@ -179,6 +180,7 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 func (t *Table) enter(r *Request) {
 	t.tickets++
 	r.ticket, r.term, r.state = t.tickets, t.term, isNew
+	r.ranges = command.NewSpanSet(r.Spans)
 	if r.Owner.IsZero() {
 		return
 	}
