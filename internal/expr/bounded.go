@@ -72,15 +72,80 @@ var boundedTables = sync.OnceValue(func() bounded {
 })
 
 // Bounded reports whether what an expression costs has a bound that is known before it is
-// evaluated, and how many nodes it has. It must not be evaluated in the log otherwise.
+// evaluated. It must not be evaluated in the log otherwise. nodes is that cost, as so many nodes over integers; it
+// decides only what is proposed, so it may change.
 func Bounded(e Expr) (nodes int, ok bool) {
-	ok = true
-	Walk(e, func(e Expr) bool {
-		nodes++
-		ok = ok && boundedNode(e)
-		return ok
-	})
+	if e == nil {
+		return 0, true
+	}
+	nodes, _, ok = boundedCost(e)
 	return nodes, ok
+}
+
+const (
+	// ParamDigits bounds the digits of the numeric parameters that Bounded reckons with; see Digits.
+	ParamDigits = 150
+	// squareDigits is the square of a numeric's digits for which it costs as much as one more node.
+	squareDigits = 10000
+	// longNodes is what it costs to compare two values of which neither has a known length.
+	longNodes = 32
+	// integerDigits are those of a bigint.
+	integerDigits = 19
+	// mostNodes and mostDigits are more than anybody allows: nothing overflows.
+	mostNodes  = 1 << 30
+	mostDigits = 1 << 18
+)
+
+// boundedCost is Bounded, with the digits that the value can have if it is a numeric.
+func boundedCost(e Expr) (nodes, digits int, ok bool) {
+	if !boundedNode(e) {
+		return 1, 0, false
+	}
+	long, operands := 0, e.children()
+	for _, c := range operands {
+		n, d, ok := boundedCost(c)
+		if nodes += n; !ok {
+			return nodes, 0, false
+		}
+		if call, is := e.(*Call); is && call.Fn.Name == "numeric_mul" {
+			digits += d
+		} else {
+			digits = max(digits, d)
+		}
+		if _, constant := c.(*Const); !constant && c.Type().Len() < 0 && !c.Type().Is(datum.Numeric) {
+			long++
+		}
+	}
+	nodes += 1 + longNodes*max(long-1, 0) + digits*digits/squareDigits*max(len(operands)-1, 1)
+	switch e := e.(type) {
+	case *Const:
+		digits = Digits(&e.Value)
+		if e.Value.Kind() == datum.KindArray {
+			nodes += len(e.Value.Array().Elems)
+		}
+	case *Param:
+		digits = ParamDigits
+	default:
+		if precision, scale, is := e.Type().PrecisionScale(); is {
+			digits = precision + max(-scale, scale-precision, 0)
+		}
+	}
+	if !e.Type().Is(datum.Numeric) {
+		return min(nodes, mostNodes), 0, true
+	}
+	return min(nodes, mostNodes), min(max(digits, integerDigits), mostDigits), true
+}
+
+// Digits is about how many digits a numeric has when it is written out; 0 for other values.
+func Digits(d *datum.Datum) int {
+	if d.Kind() != datum.KindNumeric {
+		return 0
+	}
+	if _, scale, small := d.SmallNumeric(); small {
+		return max(scale, integerDigits)
+	}
+	n := d.Numeric()
+	return n.Coeff.BitLen()*3/10 + int(max(n.Exponent, -n.Exponent))
 }
 
 func boundedNode(e Expr) bool {

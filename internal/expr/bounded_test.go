@@ -171,3 +171,36 @@ func TestBoundedIsLinear(t *testing.T) {
 		t.Errorf("%v lists of operands were made", lists)
 	}
 }
+
+// What takes long counts as many nodes, and what applications write as few.
+func TestBoundedCounts(t *testing.T) {
+	numeric := func(precision int32) Expr { return NewColumn(0, datum.Numeric.WithMod(precision<<16+4), "n") }
+	chain := func(op string, n int, x Expr) Expr {
+		e := x
+		for range n {
+			var err error
+			if e, err = NewOperator(op, e, x); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return e
+	}
+	tiny, err := datum.ParseText("1e-16000", datum.Numeric, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, c := range map[string]struct {
+		e           Expr
+		least, most int
+	}{
+		"a product of prices":     {chain("*", 2, numeric(12)), 5, 5},
+		"a sum of long numbers":   {chain("+", 10, numeric(1000)), 1000, 2000},
+		"a product of them":       {chain("*", 20, numeric(1000)), 200000, mostNodes},
+		"a sum with a long scale": {chain("+", 1, NewConst(tiny, datum.Numeric)), 20000, 30000},
+		"a comparison of texts":   {chain("=", 1, NewColumn(0, datum.Text, "s")), longNodes, 2 * longNodes},
+	} {
+		if nodes, ok := Bounded(c.e); !ok || nodes < c.least || nodes > c.most {
+			t.Errorf("%s: %d nodes, %v", what, nodes, ok)
+		}
+	}
+}

@@ -24,6 +24,9 @@ const (
 	// Unknown begins the entries of rows whose keys are not computed: those that fail, or cost too much.
 	// No other entry begins with it, or with anything above.
 	Unknown = 0xff
+	// MaxNodes bounds Index.Nodes of the indexes of a table together, whose entries are computed for each row in the log. Who
+	// defines one too many says that it is Costly.
+	MaxNodes = 512
 	// maxNumericBits bounds the numerics that are put into keys.
 	maxNumericBits = 4096
 )
@@ -46,10 +49,10 @@ type key struct {
 }
 
 // New prepares an index; nil where it has no local entries: it is global; or its method
-// is another one; or its keys are of types without an order, or cost more than is known before. It is part of what logs
+// is another one; or its keys are of types without an order, or cost more than is known before, or too much. It is part of what logs
 // mean, as all of the package is.
 func New(t *catalog.Table, x *catalog.Index) *Index {
-	if x.Global() || x.Method != "btree" && x.Method != "hash" {
+	if x.Global() || x.Costly || x.Method != "btree" && x.Method != "hash" {
 		return nil
 	}
 	n := &Index{OID: x.OID, Columns: datum.Columns{}, include: x.Include, keys: make([]key, len(x.Keys))}
@@ -68,7 +71,6 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 			if k.Type.Is(datum.CIText) {
 				n.keys[i].fold = lower
 			}
-			n.Nodes++
 		} else if n.keys[i] = n.computed(k.Value); n.keys[i].Expr == nil {
 			return nil
 		}

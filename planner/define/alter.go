@@ -229,6 +229,7 @@ func (a *alterer) finish(ctx context.Context) error {
 	} else if err := a.binder.checkRules(a.table); err != nil {
 		return err
 	}
+	a.limitIndexes()
 	if err := a.binder.checkSize(a.table); err != nil {
 		return err
 	}

@@ -117,11 +117,30 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 		return err
 	}
 	if !x.Global() && index.New(a.table, &x) == nil {
-		a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
-			Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name),
-			Detail:  "Data is kept for btree and hash indexes over columns, lower(), upper() and simple operators."})
+		a.noteUnused(&x, "Data is kept for btree and hash indexes over columns, lower(), upper() and simple operators.")
 	}
 	return a.addIndex(x)
+}
+
+func (a *alterer) noteUnused(x *catalog.Index, why string) {
+	a.plan.Notices = append(a.plan.Notices, plan.Notice{Code: pgerror.SuccessfulCompletion,
+		Message: fmt.Sprintf("index %q is in the catalog, but queries do not use it", x.Name), Detail: why})
+}
+
+// limitIndexes has the newest local indexes go without entries where the log has no time for the expressions of all.
+func (a *alterer) limitIndexes() {
+	left := index.MaxNodes
+	for i := range a.table.Indexes {
+		x := &a.table.Indexes[i]
+		switch n := index.New(a.table, x); {
+		case n == nil:
+		case n.Nodes <= left:
+			left -= n.Nodes
+		default:
+			x.Costly = true
+			a.noteUnused(x, "The expressions and conditions of the table's indexes would take too long to compute for each row.")
+		}
+	}
 }
 
 func (a *alterer) indexKey(k *ast.IndexKey) (catalog.IndexKey, error) {

@@ -2,6 +2,7 @@ package define
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -11,12 +12,17 @@ import (
 const (
 	maxDefinition  = 128 << 10
 	maxDefinitions = 128 << 20
+	// maxEncoded bounds a definition as the log has it, where small parts take more, and some characters six bytes.
+	maxEncoded = 3 * maxDefinition
 )
 
 // checkSize refuses a definition that is too large, or one too many.
 func (b *binder) checkSize(t *catalog.Table) error {
 	if size := definitionSize(t); size > maxDefinition {
 		return errTooLarge(t, size)
+	}
+	if size := len(command.AppendTable(nil, t)); size > maxEncoded {
+		return errTooLarge(t, size*maxDefinition/maxEncoded+1)
 	}
 	return b.checkRoom()
 }
