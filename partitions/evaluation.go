@@ -29,6 +29,9 @@ const (
 	// it, and abortTime how long it may take to give up what was staged.
 	hastyWait = 100 * time.Millisecond
 	abortTime = 5 * time.Second
+	// lockedSpans bounds the ranges of one table that a command locks in the log, where each is compared with all that
+	// others want of the table. More are locked with what is between them.
+	lockedSpans = 16
 )
 
 // evaluation is a command whose cost has no known bound: the partition's leader evaluates it beside the
@@ -40,6 +43,7 @@ type evaluation struct {
 	write *command.Write // of body; nil: it has Ranges only
 	part  command.Part   // of body; of a Write: empty
 	reads *readSet
+	locks []command.Range // that its commands lock
 	seed  uint64
 	room  int           // how many changes it may have; 0: it is staged
 	wait  time.Duration // for how long it may wait for others; 0: as long as its sender does
@@ -87,17 +91,30 @@ func newEvaluation(r *replica, body command.Body) (*evaluation, error) {
 	var objects []object.ID
 	var spans []command.Span
 	for i := range v.part.Ranges {
-		spans = append(spans, v.part.Ranges[i].Spans...)
+		spans = append(spans, command.OrderSpans(v.part.Ranges[i].Spans, v.part.Ranges[i].Table)...)
 	}
 	if v.write != nil {
 		v.seed = v.write.Context.Seed
-		spans = append(spans, v.write.Spans...)
+		spans = append(spans, command.OrderSpans(v.write.Spans, v.write.Table)...)
 		for i := range v.write.Targets {
 			objects = append(objects, v.write.Targets[i].ID)
 		}
 	}
-	v.reads = r.admission.read(r.id, objects, spans)
+	set := command.NewSpanSet(spans)
+	v.reads, v.locks = r.admission.read(r.id, objects, set), rangeLocks(set)
 	return v, nil
+}
+
+// rangeLocks are few ranges for each table that have all of a set.
+func rangeLocks(set command.SpanSet) (ranges []command.Range) {
+	for len(set) > 0 {
+		table, n := set[0].Start.Table(), 1
+		for n < len(set) && set[n].Start.Table() == table {
+			n++
+		}
+		ranges, set = append(ranges, command.Range{Table: table, Spans: set[:n].Cover(lockedSpans)}), set[n:]
+	}
+	return ranges
 }
 
 // atOnce is how many changes the evaluation of one of several commands of an entry may have.
@@ -151,10 +168,11 @@ func (v *evaluation) run(ctx context.Context, all bool) (*command.Vote, error) {
 func (v *evaluation) compare(ctx context.Context, changed []object.ID) (*command.Vote, error) {
 	part := command.Part{Tables: v.part.Tables}
 	for _, r := range v.part.Ranges {
-		within := func(id object.ID) bool {
-			return slices.ContainsFunc(r.Spans, func(s command.Span) bool { return s.Start <= id && id < s.End })
+		hasChanged := func(s command.Span) bool {
+			at, _ := slices.BinarySearch(changed, s.Start)
+			return at < len(changed) && changed[at] < s.End
 		}
-		if changed == nil || slices.ContainsFunc(changed, within) {
+		if changed == nil || slices.ContainsFunc(r.Spans, hasChanged) {
 			part.Ranges = append(part.Ranges, r)
 		}
 	}
@@ -286,17 +304,11 @@ func (v *evaluation) next(term uint64) (body *command.Prepare, last bool) {
 	} else {
 		body.Evaluated.Single = true
 	}
-	body.Part = command.Part{Tables: v.part.Tables, Effects: v.part.Effects}
-	for i := range v.part.Ranges {
-		body.Part.Ranges = append(body.Part.Ranges, command.Range{Table: v.part.Ranges[i].Table, Spans: v.part.Ranges[i].Spans})
-	}
+	body.Part = command.Part{Tables: v.part.Tables, Effects: v.part.Effects, Ranges: v.locks}
 	if v.write == nil {
 		return body, true
 	}
 	body.Part.Tables = []command.TableVersion{{Table: v.write.Table, Schema: v.write.Schema}}
-	if len(v.write.Spans) > 0 {
-		body.Part.Ranges = []command.Range{{Table: v.write.Table, Spans: v.write.Spans}}
-	}
 	result := new(command.Result)
 	if last {
 		*result = v.result

@@ -27,7 +27,7 @@ func (s *Service) lagging(p object.PartitionID, spans []command.Span) {
 
 // holdWriters latches the spans of a group until a Depart is let in that may take it, or until close.
 func (a *admission) holdWriters(p object.PartitionID, spans []command.Span) *readSet {
-	s := a.read(p, nil, spans)
+	s := a.read(p, nil, command.NewSpanSet(spans))
 	a.mu.Lock()
 	s.forMove = true
 	a.mu.Unlock()

@@ -32,7 +32,7 @@ type readSet struct {
 	a         *admission
 	partition object.PartitionID
 	objects   []object.ID // ascending
-	spans     []command.Span
+	spans     command.SpanSet
 
 	// Guarded by a.mu:
 	changed []object.ID         // by commands that were let in since the last takeChanges
@@ -46,7 +46,7 @@ type readSet struct {
 }
 
 // read makes a read set. What changes it and has no outcome yet counts as let in since.
-func (a *admission) read(p object.PartitionID, objects []object.ID, spans []command.Span) *readSet {
+func (a *admission) read(p object.PartitionID, objects []object.ID, spans command.SpanSet) *readSet {
 	s := &readSet{a: a, partition: p, objects: slices.Clone(objects), spans: spans, open: make(map[uint64]struct{})}
 	slices.Sort(s.objects)
 	a.mu.Lock()
@@ -104,23 +104,13 @@ func (s *readSet) meets(w *writes) bool {
 }
 
 func (s *readSet) has(id object.ID) bool {
-	for i := range s.spans {
-		if s.spans[i].Start <= id && id < s.spans[i].End {
-			return true
-		}
-	}
 	_, found := slices.BinarySearch(s.objects, id)
-	return found
+	return found || s.spans.Has(id)
 }
 
 func (s *readSet) crosses(span command.Span) bool {
-	for i := range s.spans {
-		if s.spans[i].Start < span.End && span.Start < s.spans[i].End {
-			return true
-		}
-	}
 	at, _ := slices.BinarySearch(s.objects, span.Start)
-	return at < len(s.objects) && s.objects[at] < span.End
+	return at < len(s.objects) && s.objects[at] < span.End || s.spans.Overlaps(span)
 }
 
 // end notes that a command has an outcome. a.mu is held.

@@ -41,6 +41,7 @@ type replica struct {
 	cfg     *Config
 	machine *state.Machine
 	arrived signal
+	backlog backlog
 	// Of the group; set once, before the replica is served:
 	group     group
 	admission *admission
@@ -128,7 +129,17 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		}
 		encoded, body = void(sent)[0].encoded, void(sent)[0].body
 	}
-	e, err := r.enter(ctx, encoded, body)
+	if less := r.machine.Lighten(body); less != nil {
+		encoded, body = command.WithBody(encoded, less), less
+	}
+	cost := r.machine.Cost(body)
+	if table := backlogOf(body, cost); table != 0 && !conclusive {
+		if err := r.backlog.add(ctx, table, cost); err != nil {
+			return nil, err
+		}
+		defer r.backlog.remove(table, cost)
+	}
+	e, err := r.admission.enter(ctx, r.group, r.id, encoded, body, cost)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return failed(body, pgerror.New(pgerror.ProgramLimitExceeded,
 			"a command of the statement has %d bytes, more than a log entry can have", len(encoded))), nil

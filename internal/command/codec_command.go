@@ -28,7 +28,7 @@ const (
 	kindWithdrawWaiting
 	kindDepartGroups // a Depart with Spans, which come last
 	kindBuildIndex
-	kindDepartRows  // a Depart with Spans and Rows, which come last
+	kindDepartRows  // a Depart with Rows; Spans and these come last
 	kindDepartCopy  // the same with CopyOnly
 	kindArriveSpans // an Arrive with Spans, which come first
 	kindDiscard
@@ -91,7 +91,7 @@ func AppendBody(dst []byte, body Body) []byte {
 		switch {
 		case b.CopyOnly:
 			kind = kindDepartCopy
-		case len(b.Spans) > 0 && b.Rows > 0:
+		case b.Rows > 0:
 			kind = kindDepartRows
 		case len(b.Spans) > 0:
 			kind = kindDepartGroups

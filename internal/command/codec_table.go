@@ -14,7 +14,7 @@ func EncodeTable(t *catalog.Table) ([]byte, error) { return json.Marshal(t) }
 // parts do not fit together, so that who has one may rely on its indexes.
 func DecodeTable(b []byte) (*catalog.Table, error) {
 	t := new(catalog.Table)
-	if err := json.Unmarshal(b, t); err != nil {
+	if err := t.UnmarshalJSON(b); err != nil { // json.Unmarshal would go through it twice more
 		return nil, fmt.Errorf("%w: %v", ErrMalformed, err)
 	}
 	if t.ID == 0 || len(t.PrimaryKey) == 0 {

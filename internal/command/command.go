@@ -183,6 +183,7 @@ type Redirect struct {
 // Objects may be groups (catalog.Group), all or none. Spans are then where their rows are, in all
 // tables that have the groups: the partition takes out all that it has of a group, or nothing. One step has room for Rows rows
 // of 1 KiB; 0: as many as it may have. A group that is larger is copied, by this Depart and those that follow; see CopyState.
+// Of single objects twice as many leave; the others are deferred.
 type Depart struct {
 	Move    object.LocationVersion
 	To      object.PartitionID

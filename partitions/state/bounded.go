@@ -20,8 +20,6 @@ import (
 const (
 	// maxParameterBytes bounds the parameters of a command together.
 	maxParameterBytes = 64 << 10
-	// maxDigitBytes bounds a parameter that is a numeric, whose products cost more than its size.
-	maxDigitBytes = 64
 	// maxUpdatedBytes bounds the rows that are updated together. None of them is a large one.
 	maxUpdatedBytes = 1 << 20
 	// maxCopiedBytes bounds what rows that are written or returned may have beyond those that were there, or were sent.
@@ -29,6 +27,10 @@ const (
 	// maxNodes bounds the nodes of expressions that are evaluated, for all targets together: some
 	// milliseconds.
 	maxNodes = 1 << 17
+	// maxComparedBytes bounds what those nodes may read, if each reads a whole row or parameter.
+	maxComparedBytes = 16 << 20
+	// maxValues bounds the columns of all targets together, which are decoded and encoded.
+	maxValues = 1 << 18
 )
 
 // Costs of what is written: of an object, and of its entry in a local index. One is about a microsecond.
@@ -39,6 +41,12 @@ const (
 	entryBytes = 128
 	// coldCost is what it costs more to replace an object of a large transaction: no cache has so many.
 	coldCost = 4
+	// costNodes are evaluated, costValues decoded and encoded, or costLocks given up for a unit of cost.
+	costNodes  = 16
+	costValues = 32
+	costLocks  = 2
+	// movedBytes of rows leave for a unit of cost: they are read, kept as outgoing, and remembered in the answer.
+	movedBytes = 128
 	// descriptorBytes is how much of a table's descriptor is decoded, made ready and stored for a unit of cost.
 	descriptorBytes = 20
 	// dropCost is that of a table that is dropped, whatever is in it.
@@ -49,12 +57,50 @@ const (
 	EntryCost = maxCost * time.Microsecond
 )
 
-// costIn is what it costs to write an object of a table, or to remove it, whose row has so many bytes.
+// costIn is what it costs to write an object of a table, or to remove it, whose row has so many bytes. It says
+// where a Conclude or a Depart ends, so it is part of the meaning of logs.
 func costIn(t *schema.Table, row int) int {
 	if t == nil {
 		return objectCost
 	}
 	return objectCost + entryCost*len(t.Indexes) + t.KeyBytes(row)/entryBytes
+}
+
+// extraCost is what costIn leaves out of the entries in local indexes: their expressions, the columns that are passed on the way
+// to theirs, and the object's key of so many bytes, which each of them has.
+func extraCost(t *schema.Table, key int) int {
+	if t == nil || len(t.Indexes) == 0 {
+		return 0
+	}
+	return t.IndexNodes/costNodes + t.Indexed.End()/(2*costValues) + len(t.Indexes)*key/entryBytes
+}
+
+// weightOf is how many times it costs to write an object what costIn says.
+func weightOf(t *schema.Table, id object.ID) int { return 1 + extraCost(t, len(id))/costIn(t, 0) }
+
+// Lighten returns a command that does less at once, for one that could take longer than an entry should; nil for any other.
+// Its sender sends what is left again, as ever.
+func (m *Machine) Lighten(body command.Body) command.Body {
+	switch b := body.(type) {
+	case *command.Conclude:
+		if weight := m.transactions.stagedFor(b).weight; weight > 1 && b.Objects > 1 {
+			less := *b
+			less.Objects = max(b.Objects/weight, 1)
+			return &less
+		}
+	case *command.Depart:
+		v, weight := m.Published.Load(), 1
+		if v == nil || b.To == 0 || len(b.Spans) > 0 || b.CopyOnly {
+			return nil
+		}
+		for _, id := range b.Objects {
+			weight = max(weight, weightOf(v.Tables[id.Table()], id))
+		}
+		less := *b
+		less.Rows = uint32(max(maxGroupObjects/weight, 1))
+		return &less
+	}
+	return nil
 }
 
 const (
@@ -67,9 +113,10 @@ const (
 // readCost is what it costs to read a row that is replaced; see head.
 func readCost(bytes int) int { return min(bytes, indexes.HeadedRow) / readBytes }
 
-// writeCost is what it costs to write n objects of a table, with so many bytes of rows; see larger.
-func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes int) int {
-	cost := costIn(v.Tables[id], bytes/max(n, 1))
+// writeCost is what it costs to write n objects of a table, with so many bytes of rows (see larger) and of keys.
+func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys int) int {
+	t := v.Tables[id]
+	cost := costIn(t, bytes/max(n, 1)) + extraCost(t, keys/max(n, 1))
 	if n > fewRows {
 		cost += readCost(m.Average(id))
 	}
@@ -89,35 +136,40 @@ func (m *Machine) larger(t *schema.Table, replaced int, id object.ID, row []byte
 
 // targetsCost is writeCost of a Write with Targets.
 func (m *Machine) targetsCost(v *schema.Schema, w *command.Write) int {
-	t, n, bytes := v.Tables[w.Table], len(w.Targets), 0
+	t, n, bytes, keys := v.Tables[w.Table], len(w.Targets), 0, 0
 	replaced := n
 	if w.Kind == command.Create && w.Conflict != command.ConflictUpdates {
 		replaced = 0
 	}
 	for i := range w.Targets {
 		bytes += m.larger(t, replaced, w.Targets[i].ID, w.Targets[i].Row)
+		keys += len(w.Targets[i].ID)
 	}
-	return m.writeCost(v, w.Table, n, bytes)
+	cost := m.writeCost(v, w.Table, n, bytes, keys)
+	if t != nil && w.Kind != command.Delete { // what is beyond the bounds is evaluated beside the log
+		cost += min(n*(t.Columns/costValues), maxValues/costValues) + min(n*(t.Nodes/costNodes), maxNodes/costNodes)
+	}
+	return cost
 }
 
 // partCost is writeCost of what a transaction writes.
 func (m *Machine) partCost(v *schema.Schema, part *command.Part) (written, cost int) {
-	write := func(id object.TableID, n, bytes int) { written, cost = written+n, cost+m.writeCost(v, id, n, bytes) }
-	table, n, bytes := object.TableID(0), 0, 0
+	table, n, bytes, keys := object.TableID(0), 0, 0, 0
+	write := func() { written, cost = written+n, cost+m.writeCost(v, table, n, bytes, keys) }
 	for i := range part.Effects {
 		if e := &part.Effects[i]; e.Kind != command.EffectNone {
 			if id := e.ID.Table(); id != table {
-				write(table, n, bytes)
-				table, n, bytes = id, 0, 0
+				write()
+				table, n, bytes, keys = id, 0, 0, 0
 			}
 			replaced := len(part.Effects)
 			if e.Revision == 0 { // there was none
 				replaced = 0
 			}
-			n, bytes = n+1, bytes+m.larger(v.Tables[table], replaced, e.ID, e.Row)
+			n, bytes, keys = n+1, bytes+m.larger(v.Tables[table], replaced, e.ID, e.Row), keys+len(e.ID)
 		}
 	}
-	write(table, n, bytes)
+	write()
 	for _, w := range part.Writes {
 		written, cost = written+len(w.Targets), cost+m.targetsCost(v, w)
 	}
@@ -192,44 +244,77 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 			}
 		}
 	case *command.Conclude:
-		staged, cold, bytes := m.transactions.stagedFor(b)
-		cost = objectCost*staged + coldCost*cold + bytes/readBytes
+		s := m.transactions.stagedFor(b)
+		cost = objectCost*s.objects*s.weight + coldCost*s.cold + s.bytes/readBytes + s.locks/costLocks
 	case *command.InstallTable:
 		cost = len(command.AppendTable(nil, b.Table)) / descriptorBytes
 	case *command.DropTable:
 		cost = dropCost
+	case *command.BuildIndex:
+		if m.Average(b.Table) > 0 {
+			cost = maxBuildObjects * (objectCost + coldCost)
+		}
 	case *command.Depart:
 		if len(b.Spans) > 0 && b.To != 0 {
 			cost = objectCost * m.limits.stepRows(b.Rows)
+			break
+		}
+		cost = objectCost * len(b.Spans)
+		if b.To != 0 && len(b.Objects) > 0 {
+			cost += len(b.Objects) * m.Average(b.Objects[0].Table()) / movedBytes
+		}
+		for _, id := range b.Objects {
+			cost += coldCost + costIn(v.Tables[id.Table()], 0) + extraCost(v.Tables[id.Table()], len(id))
 		}
 	case *command.Discard:
 		cost = objectCost * m.limits.stepRows(0)
 	case *command.Arrive:
 		for i := range b.Objects {
-			cost += costIn(v.Tables[b.Objects[i].ID.Table()], len(b.Objects[i].Row))
+			o := &b.Objects[i]
+			cost += costIn(v.Tables[o.ID.Table()], len(o.Row)) + extraCost(v.Tables[o.ID.Table()], len(o.ID))
 		}
 	}
 	return time.Duration(cost) * time.Microsecond
 }
 
-// stagedFor is how many effects a Conclude may carry out, how many of them replace objects for a large transaction, and about how many
-// bytes: it ends behind the row that is too much.
-func (l *transactions) stagedFor(b *command.Conclude) (staged, cold, bytes int) {
+// concluded is what a Conclude may carry out, and give up.
+type concluded struct {
+	objects int
+	cold    int // those of them that replace objects for a large transaction
+	bytes   int // about: it ends behind the row that is too much
+	weight  int // of the heaviest; see weightOf
+	locks   int
+}
+
+func (l *transactions) stagedFor(b *command.Conclude) (s concluded) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	row := 0
 	for _, id := range b.Commit {
-		if t := l.byID[id]; t != nil && t.Staged > 0 {
-			staged, bytes, row = staged+t.Staged, bytes+t.Bytes, max(row, t.Bytes/t.Staged)
+		t := l.byID[id]
+		if t == nil {
+			continue
+		}
+		if b.Objects == 0 || t.Staged <= b.Objects {
+			s.locks += t.held.Count()
+		}
+		if t.Staged > 0 {
+			s.objects, s.bytes, s.weight, row = s.objects+t.Staged, s.bytes+t.Bytes, max(s.weight, t.weight, 1), max(row, t.Bytes/t.Staged)
 			if t.large && t.replaces {
-				cold += t.Staged
+				s.cold += t.Staged
 			}
 		}
 	}
-	if b.Objects > 0 {
-		staged, bytes = min(staged, b.Objects), min(bytes, b.Objects*concludeObjectBytes+row)
+	for _, id := range b.Abort {
+		if t := l.byID[id]; t != nil {
+			s.locks += t.held.Count()
+		}
 	}
-	return staged, min(cold, staged), min(bytes, 2*maxConcludeBytes)
+	if b.Objects > 0 {
+		s.objects, s.bytes = min(s.objects, b.Objects), min(s.bytes, b.Objects*concludeObjectBytes+row)
+	}
+	s.cold, s.bytes, s.locks = min(s.cold, s.objects), min(s.bytes, 2*maxConcludeBytes), min(s.locks, maxConcludeLocks)
+	return s
 }
 
 // AtOnce is how many objects of a table one entry has time to write.
@@ -239,7 +324,9 @@ func (m *Machine) AtOnce(t object.TableID) int {
 		return 1
 	}
 	row := m.Average(t)
-	return max(maxCost/(costIn(v.Tables[t], row)+readCost(row)), 1)
+	table := v.Tables[t]
+	each := costIn(table, row) + extraCost(table, 0) + readCost(row)
+	return max(maxCost/each, 1)
 }
 
 // Bounded reports whether it is known what a command costs when it is applied, and that this is
@@ -279,7 +366,7 @@ func (m *Machine) bounded(v *schema.Schema, w *command.Write) bool {
 }
 
 // heavy reports whether the rows that a Write updates, or looks at before it deletes them, are more than an entry has time to read, decode and encode
-// again, as far as can be read now; or whether it may make much of little: of one value in many rows or columns.
+// again, as far as can be read now; or whether it may make much of little: of one value in many rows or columns, or by comparing it often.
 func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	space := m.Reading.Load()
 	if space == nil || w == nil || v.Tables[w.Table] == nil || len(w.Program) > compute.MaxBoundedBytes {
@@ -290,15 +377,19 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 		return false
 	}
 	reads := w.Kind == command.Update || w.Conflict == command.ConflictUpdates || w.Kind == command.Delete && (prog.Filter != nil || len(prog.Project) > 0)
-	if !reads && prog.Copies == 0 {
+	t := v.Tables[w.Table]
+	missing, nodes := t.MissingBytes, t.Nodes+prog.Nodes
+	if (reads || w.Kind == command.Create) && len(w.Targets)*t.Columns > maxValues {
+		return true
+	}
+	if !reads && prog.Copies+nodes == 0 {
 		return false
 	}
-	missing := v.Tables[w.Table].MissingBytes
-	longest := max(len(w.Program), missing)
+	longest := missing
 	for i := range w.Context.Params {
 		longest = max(longest, int(datum.TupleBytes(w.Context.Params[i:i+1])))
 	}
-	rows, bytes, copied := objects.Store{Reader: space, Cache: &m.Cache}, 0, 0 // where apply finds them again
+	rows, bytes, copied, compared := objects.Store{Reader: space, Cache: &m.Cache}, 0, 0, 0 // where apply finds them again
 	for i := range w.Targets {
 		row := len(w.Targets[i].Row)
 		if reads {
@@ -308,7 +399,8 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 			}
 			row = max(row, len(r.Row))
 		}
-		if copied += missing + prog.Copies*max(row, longest); copied > maxCopiedBytes {
+		copied += missing + prog.Copies*max(row, longest, len(w.Program))
+		if compared += nodes * max(row, longest); copied > maxCopiedBytes || compared > maxComparedBytes {
 			return true
 		}
 	}
@@ -318,11 +410,10 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 func smallParameters(params []datum.Datum) bool {
 	bytes := 0
 	for i := range params {
-		size := expr.Weight(&params[i])
-		if params[i].Kind() == datum.KindNumeric && size > maxDigitBytes {
+		if expr.Digits(&params[i]) > expr.ParamDigits {
 			return false
 		}
-		bytes += size
+		bytes += expr.Weight(&params[i])
 	}
 	return bytes <= maxParameterBytes
 }

@@ -3,12 +3,14 @@ package state
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -182,5 +184,89 @@ func TestDescriptorsCost(t *testing.T) {
 	large := &catalog.Table{Checks: []catalog.Check{{Expr: make([]byte, 100<<10)}}}
 	if cost := f.m.Cost(&command.InstallTable{Table: large}); cost < EntryCost/4 {
 		t.Errorf("it costs %v", cost)
+	}
+}
+
+// longKeys creates objects whose keys are in each of their entries in indexes.
+func longKeys(n int) *command.Write {
+	w := createMany(0, n)
+	for i := range w.Targets {
+		w.Targets[i].ID += object.ID(strings.Repeat("k", 15000))
+	}
+	return w
+}
+
+// Long keys count for each index: less of such objects is written, carried out and moved at once.
+func TestLongKeysCost(t *testing.T) {
+	const rows = 100
+	f, w := newIndexed(t), longKeys(rows)
+	if !f.m.Costly(w) || newFixture(t, 1).allSlots(1).m.Costly(w) {
+		t.Errorf("they cost %v", f.m.Cost(w))
+	}
+	f.says("short keys", prep(tx(1), two, createMany(rows, 2*rows)), "yes")
+	if less := f.m.Lighten(&command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 512}); less != nil {
+		t.Errorf("short keys are carried out by %+v", less)
+	}
+	f.says("long keys", prep(tx(2), two, w), "yes")
+	conclude := &command.Conclude{Commit: []object.TransactionID{tx(2)}, Objects: 512}
+	f.says("some", f.m.Lighten(conclude), "rest 1")
+	if done := rows - f.m.transactions.byID[tx(2)].Staged; done == 0 || done > 10 {
+		t.Errorf("%d were carried out", done)
+	}
+	f.says("the rest", conclude, "rest 0")
+	depart := &command.Depart{Move: 50, To: 2}
+	for i := range w.Targets {
+		depart.Objects = append(depart.Objects, w.Targets[i].ID)
+	}
+	if gone := goneOf(f.do(f.m.Lighten(depart))); gone == 0 || gone > 20 {
+		t.Errorf("%d have left", gone)
+	}
+}
+
+func goneOf(departed any) (n int) {
+	for _, d := range departed.(*command.Departed).Objects {
+		if d.Gone {
+			n++
+		}
+	}
+	return n
+}
+
+// Of large rows one leaves at a time, and those that stay are not read.
+func TestLargeRowsLeaveOneByOne(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	depart := &command.Depart{Move: 50, To: 2}
+	for id := range 3 {
+		w := create(staticTable, id, 0, 0)
+		w.Targets[0].Row = rowOf(id, 0, strings.Repeat("x", 3<<20))
+		f.write(w)
+		depart.Objects = append(depart.Objects, w.Targets[0].ID)
+	}
+	f.reopen()
+	if gone := goneOf(f.do(f.m.Lighten(depart))); gone != 1 {
+		t.Errorf("%d have left", gone)
+	}
+}
+
+// Many rows of many columns, and long values that are compared often, are evaluated beside the log.
+func TestWideAndComparedRowsAreHeavy(t *testing.T) {
+	f := newFixture(t, 1).allSlots(1)
+	wide := testTable(t, staticTable)
+	wide.Version++
+	same := must(expr.NewOperator("=", columnS, columnS))
+	for i := range 1000 {
+		wide.Columns = append(wide.Columns, catalogColumn(fmt.Sprint("c", i), nil))
+	}
+	wide.Checks = slices.Repeat([]catalog.Check{{Expr: expr.Append(nil, same)}}, 4)
+	f.do(&command.InstallTable{Table: wide})
+	long := createMany(0, 1)
+	long.Targets[0].Row = rowOf(0, 0, strings.Repeat("x", 1<<20))
+	for what, c := range map[string]struct {
+		w    *command.Write
+		want bool
+	}{"few": {createMany(0, 100), true}, "many": {createMany(0, 500), false}, "a long one": {long, false}} {
+		if c.w.Schema = wide.Version; f.m.Bounded(c.w) != c.want {
+			t.Errorf("%s: evaluated in the log: %v", what, !c.want)
+		}
 	}
 }

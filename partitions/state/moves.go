@@ -34,12 +34,16 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 	}
 	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
 	left, groups := room{maxCost, maxDepartBytes}, x.groupRoom(b.Rows)
+	if b.Rows > 0 {
+		left = room{2 * groups.cost, 2 * groups.bytes}
+	}
+	all := left.bytes
 	for i, id := range b.Objects {
 		var d command.Departure
 		if len(b.Spans) > 0 || b.CopyOnly {
 			d, err = x.departGroup(b, id, &groups, answer)
 		} else {
-			d, err = x.departOne(b, id, &left)
+			d, err = x.departOne(b, id, &left, left.bytes == all)
 		}
 		if err != nil {
 			return nil, err
@@ -101,8 +105,8 @@ func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
 	return false, nil
 }
 
-// departOne takes one object out, if it can.
-func (x *entry) departOne(b *command.Depart, id object.ID, room *room) (command.Departure, error) {
+// departOne takes one object out, if it can. The first may be of any size.
+func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first bool) (command.Departure, error) {
 	stays := command.Departure{}
 	c, err := x.Object(id)
 	if err != nil {
@@ -129,13 +133,13 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room) (command.
 	case !c.Present || t == nil || b.To == x.m.partition:
 		return stays, nil
 	}
+	if room.cost <= 0 || room.bytes < c.Record.RowBytes() && !first {
+		return command.Departure{Deferred: true}, nil
+	}
 	if err := x.Load(c); err != nil {
 		return stays, err
 	}
 	row := append([]byte(nil), c.Record.Row...)
-	if room.cost <= 0 || room.bytes < len(row) && room.bytes < maxDepartBytes {
-		return command.Departure{Deferred: true}, nil
-	}
 	room.take(t, len(row), 0)
 	gone := command.Departure{Gone: true, Row: row, Revision: c.Record.Revision}
 	x.takeOut(c)

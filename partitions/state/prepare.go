@@ -124,6 +124,9 @@ func refuseVote(reason command.Reason) *command.Vote {
 	return &command.Vote{Refusal: &command.Refusal{Reason: reason}}
 }
 
+// fewTables are searched faster than a set of them is made.
+const fewTables = 64
+
 // schema checks that the part was made against the tables as they are.
 func (p *preparing) schema() (*command.Vote, error) {
 	v, part := p.x.m.live, &p.b.Part
@@ -147,6 +150,13 @@ func (p *preparing) schema() (*command.Vote, error) {
 	}
 	named := func(t object.TableID) bool {
 		return slices.ContainsFunc(part.Tables, func(v command.TableVersion) bool { return v.Table == t })
+	}
+	if len(part.Tables) > fewTables {
+		set := make(map[object.TableID]bool, len(part.Tables))
+		for _, v := range part.Tables {
+			set[v.Table] = true
+		}
+		named = func(t object.TableID) bool { return set[t] }
 	}
 	for i := range part.Effects {
 		if e := &part.Effects[i]; !named(e.ID.Table()) || e.Kind > command.EffectDelete || (e.Kind == command.EffectPut) != (e.Row != nil) {

@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
@@ -50,18 +49,21 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	}
 	x.flush()
 	size := x.m.sizes.of[b.Table]
-	prefixes := []byte{objects.Prefix, stored.PrefixMarkers, stored.PrefixHeads}
-	if !x.m.headed[b.Table] {
-		prefixes = prefixes[:2]
+	prefixes := []byte{objects.Prefix, stored.PrefixMarkers}
+	if x.m.headed[b.Table] {
+		prefixes = append(prefixes, stored.PrefixHeads)
+	}
+	if t := live.Tables[b.Table]; t != nil && len(t.Indexes) > 0 {
+		prefixes = append(prefixes, stored.PrefixEntries)
+		for _, n := range t.Indexes {
+			x.batch.Delete(stored.AppendIndexKey(nil, stored.PrefixIndexes, b.Table, n.OID))
+		}
 	}
 	for _, prefix := range prefixes {
 		lower, upper := stored.TableRange(prefix, b.Table)
 		x.batch.DeleteRange(lower, upper)
 	}
 	delete(x.m.headed, b.Table)
-	if t := live.Tables[b.Table]; t != nil {
-		indexes.Keep(x.batch, t, &schema.Table{Desc: &catalog.Table{}})
-	}
 	x.m.Cache.Pause()
 	x.batch.Delete(stored.AppendTableKey(nil, stored.PrefixTables, b.Table))
 	x.batch.Set(stored.AppendTableKey(nil, stored.PrefixDropped, b.Table), nil)

@@ -39,6 +39,8 @@ type transaction struct {
 	// greatest is the greatest id that it has staged, unless it was loaded from the store: what is behind that is not looked for.
 	greatest object.ID
 	loaded   bool
+	// weight is the greatest weightOf what it has staged since the replica was opened.
+	weight int
 }
 
 type stagedEffect struct {
@@ -96,7 +98,7 @@ func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool)
 		t.Staged++
 	}
 	t.Bytes += len(e.Record.Row)
-	t.greatest = max(t.greatest, id)
+	t.greatest, t.weight = max(t.greatest, id), max(t.weight, weightOf(x.m.live.Tables[id.Table()], id))
 	l.keep(t, id, e)
 }
 

@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -66,14 +67,15 @@ func (s *Intents) Committed() bool {
 			s.objects.remove(id)
 		}
 	}
-	for _, span := range s.removedSpans {
-		for i := range s.spans {
-			if s.spans[i] == span {
-				s.spans[i] = s.spans[len(s.spans)-1]
-				s.spans = s.spans[:len(s.spans)-1]
-				break
-			}
+	if len(s.removedSpans) > 0 {
+		gone := make(map[command.Span]int, len(s.removedSpans))
+		for _, span := range s.removedSpans {
+			gone[span]++
 		}
+		s.spans = slices.DeleteFunc(s.spans, func(span command.Span) bool {
+			gone[span]--
+			return gone[span] >= 0
+		})
 	}
 	s.count.Add(-int64(len(s.removed) + len(s.removedSpans)))
 	clear(s.removed)

@@ -43,8 +43,7 @@ func (l *Table) List(limit int) []Info {
 		}
 		return len(list) < limit
 	})
-	for i := range l.ranges {
-		h := &l.ranges[i]
+	for h := range l.allRanges {
 		if !add(Info{Span: h.Span, Mode: h.Mode, Transaction: h.by.Transaction}) {
 			break
 		}

@@ -1,6 +1,9 @@
 package locks
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -71,8 +74,7 @@ func (l *Table) visitObject(o Object, r *requester, each func(Obstacle) bool) bo
 	if lock, found := l.objects.get(o.ID); found && !lock.visit(o.ID, o.Mode, r, each) {
 		return false
 	}
-	for i := range l.ranges {
-		h := &l.ranges[i]
+	for _, h := range l.ranges[o.ID.Table()] {
 		if h.Has(o.ID) && !compatible(h.Mode, o.Mode) && !r.passes(h.by) {
 			if !each(Obstacle{o.ID, h.by.Transaction}) {
 				return false
@@ -126,8 +128,7 @@ func (l *Table) visitSpan(s Range, r *requester, each func(Obstacle) bool) bool 
 	if !going {
 		return false
 	}
-	for i := range l.ranges {
-		h := &l.ranges[i]
+	for _, h := range l.ranges[s.Start.Table()] {
 		if h.Overlaps(s.Span) && !compatible(h.Mode, s.Mode) && !r.passes(h.by) && !each(Obstacle{By: h.by.Transaction}) {
 			return false
 		}
@@ -157,8 +158,8 @@ func (l *Table) visitAll(r *requester, each func(Obstacle) bool) bool {
 	if !going {
 		return false
 	}
-	for i := range l.ranges {
-		if !each(Obstacle{By: l.ranges[i].by.Transaction}) {
+	for h := range l.allRanges {
+		if !each(Obstacle{By: h.by.Transaction}) {
 			return false
 		}
 	}
@@ -171,6 +172,17 @@ func (l *Table) visitAll(r *requester, each func(Obstacle) bool) bool {
 		}
 	}
 	return true
+}
+
+// allRanges yields the ranges that are held, ascending by table.
+func (l *Table) allRanges(yield func(rangeHold) bool) {
+	for _, table := range slices.Sorted(maps.Keys(l.ranges)) {
+		for _, h := range l.ranges[table] {
+			if !yield(h) {
+				return
+			}
+		}
+	}
 }
 
 // Meets returns the first obstacle of a command that does not wait yet. f is its footprint.

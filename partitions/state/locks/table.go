@@ -17,10 +17,10 @@ type Table struct {
 
 	mu      sync.Mutex
 	holders map[object.TransactionID]*Holder
-	objects ordered[*objectLock] // that are held or waited for
-	ranges  []rangeHold
-	spare   []*objectLock // empty, to be used again
-	held    int           // objects and ranges, each once for each transaction
+	objects ordered[*objectLock]           // that are held or waited for
+	ranges  map[object.TableID][]rangeHold // that are held, by the table of their start
+	spare   []*objectLock                  // empty, to be used again
+	held    int                            // objects and ranges, each once for each transaction
 	queue
 }
 
@@ -65,7 +65,7 @@ func (l *Table) Reset() {
 	defer l.mu.Unlock()
 	l.Intents.reset()
 	l.holders = make(map[object.TransactionID]*Holder)
-	l.objects, l.ranges, l.held = ordered[*objectLock]{}, nil, 0
+	l.objects, l.ranges, l.held = ordered[*objectLock]{}, make(map[object.TableID][]rangeHold), 0
 	l.queue = queue{byID: make(map[object.CommandID]*Waiter)}
 }
 
@@ -109,10 +109,11 @@ func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
 		}
 	}
 	for _, s := range f.Ranges {
-		if slices.Contains(by.Ranges, s) {
+		table := s.Start.Table()
+		if slices.Contains(l.ranges[table], rangeHold{by, s}) {
 			continue // of the part before
 		}
-		l.ranges = append(l.ranges, rangeHold{by, s})
+		l.ranges[table] = append(l.ranges[table], rangeHold{by, s})
 		by.Ranges = append(by.Ranges, s)
 		l.held++
 		fresh.Ranges = append(fresh.Ranges, s)
@@ -174,11 +175,12 @@ func (l *Table) Release(by *Holder) {
 			}
 			return id < s.End
 		})
+		table := s.Start.Table()
+		if l.ranges[table] = slices.DeleteFunc(l.ranges[table], func(h rangeHold) bool { return h.by == by }); len(l.ranges[table]) == 0 {
+			delete(l.ranges, table)
+		}
 	}
-	if len(by.Ranges) > 0 {
-		l.held -= len(by.Ranges)
-		l.ranges = slices.DeleteFunc(l.ranges, func(h rangeHold) bool { return h.by == by })
-	}
+	l.held -= len(by.Ranges)
 	delete(l.holders, by.Transaction)
 	by.Objects, by.Ranges = nil, nil
 }

@@ -29,7 +29,7 @@ func (t *Table) Maintain(id object.OID) bool {
 			t.Keyed = max(t.Keyed, t.indexesOf(c))
 		}
 	}
-	t.Nodes += n.Nodes
+	t.IndexNodes += n.Nodes
 	return true
 }
 

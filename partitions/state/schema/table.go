@@ -30,6 +30,8 @@ type Table struct {
 	Indexed datum.Columns
 	Keyed   int // the indexes that have the same column of variable length, of that which is in most
 	Unbuilt []object.OID
+	// IndexNodes are those of the expressions of Indexes.
+	IndexNodes int
 	// MissingBytes is how much larger than it is stored a row may be: by the values of columns that were added later.
 	MissingBytes int
 }

@@ -1,5 +1,7 @@
 package writes
 
+import "github.com/ssmr/ssmr/internal/object"
+
 // Bounds of a single Write. They are part of the meaning of logs: a change of one needs a new kind of command.
 const (
 	// A Write over spans ends, with Result.Rest, when it has changed so many
@@ -43,11 +45,11 @@ func (s *Spending) full() bool {
 }
 
 // count counts a row that was changed, of which replaced bytes were there before.
-func (o *Writing) count(bytes, replaced int) {
+func (o *Writing) count(id object.ID, bytes, replaced int) {
 	o.Result.Affected++
 	o.Spent.changed++
 	o.Spent.bytes += bytes
 	if o.Spent.Beside {
-		o.Spent.KeyBytes += o.Table.KeyBytes(max(bytes, replaced))
+		o.Spent.KeyBytes += o.Table.KeyBytes(max(bytes, replaced)) + len(o.Table.Indexes)*len(id)
 	}
 }

@@ -177,7 +177,7 @@ func (o *Writing) change(c *Cell) error {
 	if err := o.give(); err != nil {
 		return err
 	}
-	o.count(c.Record.RowBytes(), 0)
+	o.count(c.ID, c.Record.RowBytes(), 0)
 	version := c.Record.Version
 	o.on.Remove(c)
 	if version > 0 && !o.Table.Desc.Grouped() && !o.Schema.Home(o.Table, c.ID) {
@@ -318,7 +318,7 @@ func (o *Writing) keep(c *Cell, r objects.Record) error {
 	if len(r.Row) > command.MaxRowBytes {
 		return command.RowTooBig(len(r.Row))
 	}
-	o.count(len(r.Row), c.Record.RowBytes())
+	o.count(c.ID, len(r.Row), c.Record.RowBytes())
 	o.on.Put(c, r)
 	o.Table.SetSystem(o.Worker.Env.Row, r, o.Schema.Partition)
 	return o.give()
