@@ -1,8 +1,10 @@
 package oracle
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -45,31 +47,35 @@ func (c *Cache) Current(ctx context.Context) error {
 
 // RefreshPlaces is Refresh for a transaction that is being committed and needs to know where objects
 // live: it does not wait for others that change the catalog.
-func (c *Cache) RefreshPlaces(ctx context.Context) error {
-	b, err := c.client.call(ctx, methodCatalog, appendBool(binary.AppendUvarint(nil, c.Catalog().Version), true))
-	if err == nil && len(b) > 0 {
-		err = c.takeCatalog(b)
-	}
-	return err
-}
+func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
 
 func (c *Cache) askCatalog(ctx context.Context, items []struct{}) ([]struct{}, error) {
 	asked := steadyNow()
-	b := askAgain
-	for len(b) == 1 {
-		var err error
-		if b, err = c.client.call(ctx, methodCatalog, binary.AppendUvarint(nil, c.Catalog().Version)); err != nil {
-			return nil, err
-		}
-	}
-	var err error
-	if len(b) > 0 {
-		err = c.takeCatalog(b)
-	}
+	err := c.fetchCatalog(ctx, false)
 	if err == nil {
 		c.heard.Store(max(asked, c.heard.Load()))
 	}
 	return items, err
+}
+
+// fetchCatalog takes what is newer of the oracle's catalog. doubtful is for who does not wait for transactions that change it.
+func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
+	for {
+		req := binary.AppendUvarint(nil, c.Catalog().Version)
+		if doubtful {
+			req = appendBool(req, true)
+		}
+		b, err := c.client.call(ctx, methodCatalog, req)
+		if err != nil || len(b) == 0 {
+			return err
+		}
+		if bytes.Equal(b, askAgain) {
+			continue
+		}
+		if err := c.takeCatalog(b); !errors.Is(err, errGap) { // else the stream has brought a part of it meanwhile
+			return err
+		}
+	}
 }
 
 // takeCatalog makes a newer snapshot of a delta. One that is not newer, or that

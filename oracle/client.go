@@ -218,8 +218,8 @@ func (c *Client) Moves(ctx context.Context) ([]catalog.Move, error) {
 func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
 	_, _ = rand.Read(m.Request[:])
 	req, err := json.Marshal(m)
-	if err == nil && m.Prepare != nil {
-		err = publishable(len(req))
+	if err == nil {
+		err = m.publishable(len(req))
 	}
 	if err != nil {
 		return nil, err

@@ -351,6 +351,8 @@ func TestLeaderTakesBackFences(t *testing.T) {
 	b := o.group.space.NewBatch()
 	fence := &tx{state: &o.group.machine.st, b: b}
 	fence.fence(table)
+	fence.Catalog = fence.tick() // as at the end of an entry: no two catalogs have the same version
+	b.Set([]byte{keyCounters}, fence.counters.append(nil))
 	err := b.Commit(storage.NoSync)
 	o.group.machine.mu.Unlock()
 	if b.Close(); err != nil {

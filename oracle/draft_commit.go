@@ -74,16 +74,6 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 		WithDetail("The transaction did not take effect.")
 }
 
-// publishable refuses a preparation that is too much for one entry of the log.
-func publishable(bytes int) error {
-	if bytes <= maxPublishedBytes {
-		return nil
-	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction changes too much of the schema: %d bytes of descriptions", bytes).
-		WithDetail("At most %d bytes can be committed at once, those of a thousand tables or more.", maxPublishedBytes).
-		WithHint("Commit between the changes.")
-}
-
 // Commit publishes what was prepared. Where the oracle does not answer it finds out by itself that the
 // transaction is committed.
 func (d *Draft) Commit(ctx context.Context) {

@@ -68,7 +68,7 @@ func stateOf(snap *catalog.Snapshot) state {
 	s.groups = snap.Groups
 	s.definitions, s.defined = maps.Clone(snap.Definitions), maps.Clone(snap.Defined)
 	for name, t := range snap.Names {
-		s.names[name] = t.ID
+		s.names[name], s.numbers[t.OID] = t.ID, t.ID
 	}
 	return s
 }

@@ -17,9 +17,12 @@ import (
 // maxFinished bounds the moves whose outcome by object is kept for those who wait.
 const maxFinished = 256
 
+// maxFormer bounds the snapshots that are kept so that a node which has one is told only what has changed since.
+const maxFormer = 4
+
 // Machine is the oracle's state machine: the catalog, in memory, and the
 // directory, in its space. It implements replication.StateMachine,
-// replication.Committer and replication.Joint.
+// replication.Committer, replication.Estimator and replication.Joint.
 type Machine struct {
 	logger *slog.Logger
 
@@ -37,7 +40,8 @@ type Machine struct {
 	updates  []Update        // of Apply, until Committed
 	finished []*finishedMove // the last ones, oldest first
 	next     *catalog.Snapshot
-	doubtful bool // inDoubt, from the next Committed on
+	former   []*catalog.Snapshot // the last ones before snapshot, oldest first
+	doubtful bool                // inDoubt, from the next Committed on
 	woken    bool
 	entry    *tx      // that is being applied; nil between entries
 	before   counters // it
@@ -71,7 +75,7 @@ func (m *Machine) Open(space *storage.Space) error {
 	m.mu.Lock()
 	m.space.Store(space)
 	m.st = st
-	m.updates, m.finished, m.next = nil, nil, nil
+	m.updates, m.finished, m.next, m.former = nil, nil, nil, nil
 	m.snapshot.Store(st.snapshot())
 	m.clock.Store(st.Clock)
 	m.doubtful = st.inDoubt()
@@ -221,7 +225,9 @@ func (m *Machine) Committed(uint64) {
 	m.updates, m.next, m.woken = nil, nil, false
 	m.clock.Store(m.st.Clock)
 	if next != nil {
-		m.snapshot.Store(next)
+		if m.former = append(m.former, m.snapshot.Swap(next)); len(m.former) > maxFormer {
+			m.former = slices.Delete(m.former, 0, 1)
+		}
 	}
 	m.inDoubt.Store(m.doubtful)
 	m.mu.Unlock()
@@ -235,6 +241,18 @@ func (m *Machine) Committed(uint64) {
 
 // Snapshot returns the catalog as this replica has it.
 func (m *Machine) Snapshot() *catalog.Snapshot { return m.snapshot.Load() }
+
+// formerSnapshot returns the catalog of an older version; nil where it is not kept.
+func (m *Machine) formerSnapshot(version uint64) *catalog.Snapshot {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, snap := range m.former {
+		if snap.Version == version && version != 0 {
+			return snap
+		}
+	}
+	return nil
+}
 
 // snapshot makes the catalog's public form.
 func (s *state) snapshot() *catalog.Snapshot {

@@ -246,6 +246,23 @@ func (m *schemaRequest) command() (logCommand, error) {
 	return nil, errMalformed
 }
 
+// publishable refuses a request of so many bytes that is too much for one entry of the log. A single table, role or entry has
+// bounds of its own.
+func (m *schemaRequest) publishable(bytes int) error {
+	switch {
+	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
+		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
+		return nil
+	case m.Prepare != nil:
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction changes too much of the schema: %d bytes of descriptions", bytes).
+			WithDetail("At most %d bytes can be committed at once, those of a thousand tables or more.", maxPublishedBytes).
+			WithHint("Commit between the changes.")
+	}
+	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d bytes of descriptions", bytes).
+		WithDetail("At most %d bytes can be changed at once, the privileges and comments of some thousand tables.", maxPublishedBytes).
+		WithHint("Use several statements, each for some of the objects.")
+}
+
 // checkTable refuses descriptors that the state machine could not work with.
 func checkTable(t *catalog.Table) error {
 	if t == nil || t.Name == "" || len(t.PrimaryKey) == 0 {

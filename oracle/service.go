@@ -285,7 +285,7 @@ func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error
 // askAgain is the answer to a call that could not wait longer.
 var askAgain = []byte{0}
 
-// handleCatalog answers with the catalog if it is newer than what the caller has. It waits for
+// handleCatalog answers with the catalog, or what has changed of it, if it is newer than what the caller has. It waits for
 // transactions that are being committed and change the catalog, unless the caller is one.
 func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error) {
 	d := decoder{b: req}
@@ -307,7 +307,7 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 		case err != nil || decided && snap.Version == has:
 			return nil, err
 		case decided:
-			return json.Marshal(difference(nil, snap))
+			return json.Marshal(difference(s.machine.formerSnapshot(has), snap))
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {
 			return askAgain, err

@@ -16,8 +16,8 @@ import (
 const (
 	// maxCatalogBytes bounds the stored descriptions, which every node keeps in memory.
 	maxCatalogBytes = 128 << 20
-	// maxFencedBytes bounds the descriptions of tables that are dropped or held at once. Of those that are truncated one
-	// entry of the log writes new ones: maxPublishedBytes bounds them.
+	// maxFencedBytes bounds the descriptions of tables that are dropped or held at once. Of those that are truncated, or
+	// that new foreign keys refer to, one entry of the log writes new ones: maxPublishedBytes bounds them.
 	maxFencedBytes = 4 << 20
 	// defaultShare is what a role has where catalog.ShareSetting says nothing, in percent.
 	defaultShare = 50
@@ -286,7 +286,18 @@ func errShare(role *catalog.Role, kind, most, share int) *pgerror.Error {
 		WithHint("A superuser can change its share: ALTER ROLE ... SET %s = %d.", catalog.ShareSetting, min(share+25, 100))
 }
 
-// refuseFenced refuses to take away, or to hold, more than one entry of the log has time to write.
+// newParents are the other tables that new foreign keys of a table refer to.
+func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
+	named := map[object.OID]bool{0: true, d.OID: true}
+	for i := range d.ForeignKeys {
+		if k := &d.ForeignKeys[i]; k.OID == 0 && !named[k.Parent] {
+			refs, named[k.Parent] = append(refs, catalog.TableRef{ID: s.numbers[k.Parent]}), true
+		}
+	}
+	return refs
+}
+
+// refuseFenced refuses to take away, to hold, or to refer to more than one entry of the log has time to write.
 func (s *state) refuseFenced(r *schemaRequest) *pgerror.Error {
 	var refs []catalog.TableRef
 	most := maxFencedBytes
@@ -297,6 +308,10 @@ func (s *state) refuseFenced(r *schemaRequest) *pgerror.Error {
 		refs, most = r.Truncate.Tables, maxPublishedBytes
 	case r.Claim != nil:
 		refs = r.Claim.Tables
+	case r.Create != nil:
+		refs, most = s.newParents(r.Create.Table), maxPublishedBytes
+	case r.Alter != nil:
+		refs, most = s.newParents(r.Alter.Table), maxPublishedBytes
 	}
 	bytes := 0
 	for _, ref := range refs {

@@ -144,6 +144,7 @@ type state struct {
 	schemas     []catalog.Schema    // ascending by name; replaced, never changed
 	entries     map[object.OID]*catalog.Entry
 	tables      map[object.TableID]*catalog.Table
+	numbers     map[object.OID]object.TableID     // of tables
 	groups      map[object.TableID]*catalog.Table // of tables; replaced, never changed
 	regrouped   bool                              // see regroup
 	names       map[catalog.Name]object.TableID   // of all tables, and of pending renames
@@ -172,6 +173,7 @@ func newState() state {
 		schemas:      catalog.SystemSchemas(),
 		entries:      make(map[object.OID]*catalog.Entry),
 		tables:       make(map[object.TableID]*catalog.Table),
+		numbers:      make(map[object.OID]object.TableID),
 		names:        make(map[catalog.Name]object.TableID),
 		definitions:  make(map[object.OID]*catalog.Definition),
 		defined:      make(map[catalog.Name]object.OID),
@@ -203,6 +205,11 @@ type tx struct {
 	finished []*finishedMove
 	changed  bool // something that drivers or waiters look at has changed
 	catalog  bool // the catalog has changed
+
+	// One command may ask thousands of times for these, which are made when it first does.
+	owned     map[object.OID][]object.OID // see sequencesOf; nil: not made
+	roleAt    map[object.RoleID]int       // see role
+	firstRole *catalog.Role               // the first of the roles that roleAt is of
 }
 
 // tick returns the next version.

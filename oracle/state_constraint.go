@@ -47,21 +47,15 @@ func withOID(list []object.OID, id object.OID) []object.OID {
 	return list
 }
 
-func (t *tx) tableByOID(id object.OID) *catalog.Table {
-	for _, d := range t.tables {
-		if d.OID == id {
-			return d
-		}
-	}
-	return nil
-}
+func (t *tx) tableByOID(id object.OID) *catalog.Table { return t.tables[t.numbers[id]] }
 
 // relatable refuses new indexes whose names are taken, and foreign keys to what is not as it was; busy
 // where a table that they refer to is being changed.
 func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
+	others := t.indexNames(d)
 	for i := range d.Indexes {
 		if x := &d.Indexes[i]; x.OID == 0 {
-			if _, taken := t.names[catalog.Name{Schema: d.Schema, Name: x.Name}]; taken || t.indexExists(d, x.Name) {
+			if _, taken := t.names[catalog.Name{Schema: d.Schema, Name: x.Name}]; taken || others[x.Name] {
 				return pgerror.New(pgerror.DuplicateTable, "relation \"%s\" already exists", x.Name), false
 			}
 		}
@@ -85,14 +79,28 @@ func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	return nil, false
 }
 
-// indexExists reports whether another table has an index with a name that a new one of table is to have.
-func (t *tx) indexExists(table *catalog.Table, name string) bool {
-	for _, d := range t.tables {
-		if d.Schema == table.Schema && d.ID != table.ID && slices.ContainsFunc(d.Indexes, func(x catalog.Index) bool { return x.Name == name }) {
-			return true
+// indexNames tells of the names of a table's new indexes whether another table has an index of that name.
+func (t *tx) indexNames(table *catalog.Table) map[string]bool {
+	taken := make(map[string]bool)
+	for i := range table.Indexes {
+		if x := &table.Indexes[i]; x.OID == 0 {
+			taken[x.Name] = false
 		}
 	}
-	return false
+	if len(taken) == 0 {
+		return nil
+	}
+	for _, d := range t.tables {
+		if d.Schema != table.Schema || d.ID == table.ID {
+			continue
+		}
+		for i := range d.Indexes {
+			if _, wanted := taken[d.Indexes[i].Name]; wanted {
+				taken[d.Indexes[i].Name] = true
+			}
+		}
+	}
+	return taken
 }
 
 // publishParents makes the tables public that foreign keys of a job's table refer to.

@@ -105,10 +105,14 @@ func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy b
 }
 
 func (t *tx) setDefinition(d *catalog.Definition) {
-	if old := t.definitions[d.OID]; old != nil && t.defined[old.FullName()] == d.OID {
+	old := t.definitions[d.OID]
+	if old != nil && t.defined[old.FullName()] == d.OID {
 		delete(t.defined, old.FullName())
 	}
 	if d.Sequence != nil {
+		if old == nil || old.Sequence.Owner.Table != d.Sequence.Owner.Table {
+			t.owned = nil
+		}
 		t.setState(d)
 	}
 	d.Version = t.tick()

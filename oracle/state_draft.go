@@ -374,13 +374,14 @@ func (t *tx) publishNamespace(d *delta) {
 		t.setDefinition(x)
 	}
 	if d.Schemas != nil {
+		before, after := schemasByID(t.schemas), schemasByID(d.Schemas)
 		for _, old := range t.schemas {
-			if !slices.ContainsFunc(d.Schemas, func(s catalog.Schema) bool { return s.ID == old.ID }) {
+			if after[old.ID] == nil {
 				t.forgetSchema(old.ID)
 			}
 		}
 		for i := range d.Schemas {
-			if s := &d.Schemas[i]; !slices.Contains(t.schemas, *s) {
+			if s := &d.Schemas[i]; before[s.ID] == nil || *before[s.ID] != *s {
 				s.Version = t.tick()
 				t.setJSON(schemaKey(s.ID), s)
 			}

@@ -72,9 +72,9 @@ func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object
 	if owner == 0 {
 		owner = catalog.BootstrapRole
 	}
-	role := &catalog.Role{ID: owner}
-	if i := slices.IndexFunc(t.roles, func(r catalog.Role) bool { return r.ID == owner }); i >= 0 {
-		role = &t.roles[i]
+	role := t.role(owner)
+	if role == nil {
+		role = &catalog.Role{ID: owner}
 	}
 	t.setEntry(role.NewEntry(id, c, schema))
 }
@@ -93,13 +93,23 @@ func (t *tx) newOID() object.OID {
 	return t.NextOID - 1
 }
 
-func (t *tx) roleExists(id object.RoleID) bool {
-	for i := range t.roles {
-		if t.roles[i].ID == id {
-			return true
+func (t *tx) roleExists(id object.RoleID) bool { return t.role(id) != nil }
+
+// role finds a role; nil if there is none.
+func (t *tx) role(id object.RoleID) *catalog.Role {
+	if len(t.roles) == 0 {
+		return nil
+	}
+	if t.firstRole != &t.roles[0] {
+		t.firstRole, t.roleAt = &t.roles[0], make(map[object.RoleID]int, len(t.roles))
+		for i := range t.roles {
+			t.roleAt[t.roles[i].ID] = i
 		}
 	}
-	return false
+	if i, found := t.roleAt[id]; found {
+		return &t.roles[i]
+	}
+	return nil
 }
 
 // entryExists reports whether there is something that an entry is about.
@@ -109,11 +119,7 @@ func (t *tx) entryExists(e *catalog.Entry) bool {
 	}
 	switch e.Class { // of before there were entries
 	case catalog.TableClass:
-		for _, table := range t.tables {
-			if table.OID == e.OID {
-				return true
-			}
-		}
+		return t.tableByOID(e.OID) != nil
 	case catalog.SchemaClass:
 		for i := range t.schemas {
 			if t.schemas[i].ID == e.OID {

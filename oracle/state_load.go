@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -41,6 +43,7 @@ func load(space *storage.Space) (state, error) {
 		}
 	}
 	s.groups = catalog.GroupsOf(s.tables)
+	slices.SortFunc(s.roles, func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }
 
@@ -64,7 +67,7 @@ func (s *state) loadTable(_, v []byte) error {
 	if err := json.Unmarshal(v, t); err != nil {
 		return err
 	}
-	s.tables[t.ID] = t
+	s.tables[t.ID], s.numbers[t.OID] = t, t.ID
 	s.names[t.FullName()] = t.ID
 	s.described(t.OID, len(v))
 	return nil

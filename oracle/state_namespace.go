@@ -83,6 +83,27 @@ func (t *tx) leaving(id object.OID) bool {
 	return false
 }
 
+// standingSchemas are those that are not being dropped.
+func (t *tx) standingSchemas() map[object.OID]*catalog.Schema {
+	standing := schemasByID(t.schemas)
+	for _, j := range t.jobs {
+		if j.Phase == phaseFence {
+			for _, id := range j.Schemas {
+				delete(standing, id)
+			}
+		}
+	}
+	return standing
+}
+
+func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
+	byID := make(map[object.OID]*catalog.Schema, len(schemas))
+	for i := range schemas {
+		byID[schemas[i].ID] = &schemas[i]
+	}
+	return byID
+}
+
 // schemaStands refuses a table in a schema that is gone, or is going.
 func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 	if t.schemaByID(id) == nil || t.leaving(id) {
@@ -94,29 +115,30 @@ func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 // emptied returns the schemas that a drop removes. There must be nothing in them but what goes
 // with them; busy where a table may be on its way in, or out.
 func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error, busy bool) {
-	for _, ref := range d.Schemas {
-		if s := t.schemaByID(ref.ID); s == nil || s.Version != ref.Version || t.leaving(ref.ID) {
-			return nil, errSchemaChanged(), false
-		}
-		schemas = append(schemas, ref.ID)
-	}
-	if len(schemas) == 0 {
+	if len(d.Schemas) == 0 {
 		return nil, nil, false
 	}
+	standing, dropped, tables := t.standingSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
+	for _, ref := range d.Schemas {
+		if s := standing[ref.ID]; s == nil || s.Version != ref.Version {
+			return nil, errSchemaChanged(), false
+		}
+		schemas, dropped[ref.ID] = append(schemas, ref.ID), true
+	}
 	for name, id := range t.names {
-		if !slices.Contains(schemas, name.Schema) {
+		if !dropped[name.Schema] {
 			continue
 		}
 		if table := t.tables[id]; table != nil && table.Fenced {
 			busy = true
 		}
-		if !slices.ContainsFunc(d.Tables, func(ref catalog.TableRef) bool { return ref.ID == id }) {
+		if !tables[id] {
 			err = errSchemaChanged()
 		}
 	}
 	gone := t.goneWith(d)
 	for name, id := range t.defined {
-		if slices.Contains(schemas, name.Schema) && !gone[id] {
+		if dropped[name.Schema] && !gone[id] {
 			err = errSchemaChanged()
 		}
 	}
@@ -127,9 +149,16 @@ func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error,
 }
 
 func (t *tx) removeSchemas(ids []object.OID) {
-	t.removeDefaults(ids)
+	if len(ids) == 0 {
+		return
+	}
+	gone := make(map[object.OID]bool, len(ids))
 	for _, id := range ids {
-		t.schemas, t.catalog = catalog.WithoutSchema(t.schemas, id), true
+		gone[id] = true
+	}
+	t.removeDefaults(gone)
+	t.schemas, t.catalog = slices.DeleteFunc(slices.Clone(t.schemas), func(s catalog.Schema) bool { return gone[s.ID] }), true
+	for _, id := range ids {
 		t.removeEntry(id)
 		t.forgetSchema(id)
 	}

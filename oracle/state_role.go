@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
 )
 
 // Bounds of roles.
@@ -44,7 +45,11 @@ func (s *state) loadRole(_, v []byte) error {
 	if err := json.Unmarshal(v, &r); err != nil {
 		return err
 	}
-	s.roles = catalog.WithRole(s.roles, r)
+	if object.OID(r.ID) < firstOID { // it replaces one; these come first
+		s.roles = catalog.WithRole(s.roles, r)
+	} else {
+		s.roles = append(s.roles, r) // load sorts them
+	}
 	return nil
 }
 
@@ -108,13 +113,21 @@ func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
 }
 
 // removeDefaults removes the default privileges of schemas that are gone.
-func (t *tx) removeDefaults(schemas []object.OID) {
-	for _, r := range t.roles {
-		if left := r.WithoutDefaultsIn(schemas); len(left) < len(r.Defaults) {
-			r.Defaults, r.Version = left, t.tick()
-			t.roles, t.catalog = catalog.WithRole(t.roles, r), true
+func (t *tx) removeDefaults(gone map[object.OID]bool) {
+	inGone := func(d catalog.Defaults) bool { return gone[d.Schema] }
+	var roles []catalog.Role
+	for i, r := range t.roles {
+		if slices.ContainsFunc(r.Defaults, inGone) {
+			if roles == nil {
+				roles = slices.Clone(t.roles)
+			}
+			r.Defaults, r.Version = slices.DeleteFunc(slices.Clone(r.Defaults), inGone), t.tick()
+			roles[i] = r
 			t.setJSON(numberKey(keyRole, uint64(r.ID)), &r)
 		}
+	}
+	if roles != nil {
+		t.roles, t.catalog = roles, true
 	}
 }
 
@@ -122,17 +135,44 @@ func (t *tx) removeDefaults(schemas []object.OID) {
 // privilege or a policy of row level security names:
 // the catalog that the drop was planned with did not know of it.
 func (t *tx) rolesNeeded(drop []catalog.Role) *pgerror.Error {
+	if len(drop) == 0 {
+		return nil
+	}
+	needed := t.mentionedRoles()
 	for i := range drop {
-		needed := slices.ContainsFunc(t.roles, func(r catalog.Role) bool { return r.DefaultsMention(drop[i].ID) })
-		for _, e := range t.entries {
-			needed = needed || e.Mentions(drop[i].ID)
-		}
-		for _, table := range t.tables {
-			needed = needed || table.Security.Mentions(drop[i].ID)
-		}
-		if needed {
+		if needed[drop[i].ID] {
 			return pgerror.New(pgerror.SerializationFailure, "role \"%s\" was given something by another statement", drop[i].Name)
 		}
 	}
 	return nil
+}
+
+func (s *state) mentionedRoles() map[object.RoleID]bool {
+	mentioned := make(map[object.RoleID]bool)
+	add := func(l privilege.List) {
+		for i := range l {
+			mentioned[l[i].Grantee], mentioned[l[i].Grantor] = true, true
+		}
+	}
+	for i := range s.roles {
+		for _, d := range s.roles[i].Defaults {
+			mentioned[s.roles[i].ID] = true
+			add(d.ACL)
+		}
+	}
+	for _, e := range s.entries {
+		mentioned[e.Owner] = true
+		add(e.ACL)
+		for _, l := range e.Columns {
+			add(l)
+		}
+	}
+	for _, table := range s.tables {
+		for i := range table.Security.Policies {
+			for _, id := range table.Security.Policies[i].Roles {
+				mentioned[id] = true
+			}
+		}
+	}
+	return mentioned
 }

@@ -111,7 +111,7 @@ func (t *tx) stand(old *catalog.Table, fenced bool, holder object.TransactionID)
 
 // setTable makes a descriptor the table's present one.
 func (t *tx) setTable(d *catalog.Table) {
-	t.tables[d.ID] = d
+	t.tables[d.ID], t.numbers[d.OID] = d, d.ID
 	t.delete(standingKey(d.ID))
 	t.names[d.FullName()] = d.ID
 	t.described(d.OID, t.setJSON(tableKey(d.ID), d))
@@ -121,6 +121,9 @@ func (t *tx) setTable(d *catalog.Table) {
 
 func (t *tx) removeTable(d *catalog.Table) {
 	delete(t.tables, d.ID)
+	if t.numbers[d.OID] == d.ID {
+		delete(t.numbers, d.OID)
+	}
 	delete(t.names, d.FullName())
 	t.delete(tableKey(d.ID))
 	t.delete(standingKey(d.ID))
@@ -446,17 +449,18 @@ func (t *tx) truncate(c *truncate) schemaAnswer {
 	})
 }
 
-// fenceAll begins a job that takes tables away; nil where one is not current.
+// fenceAll begins a job that takes tables away; nil where one is not current. The caller saves it.
 func (t *tx) fenceAll(kind jobKind, id RequestID, refs []catalog.TableRef, r *request) *job {
 	var tables []*catalog.Table
+	named := make(map[object.TableID]bool, len(refs))
 	for _, ref := range refs {
 		d, err := t.current(ref)
 		if err != nil {
 			r.Err = err
 			return nil
 		}
-		if !slices.Contains(tables, d) {
-			tables = append(tables, d)
+		if !named[d.ID] {
+			tables, named[d.ID] = append(tables, d), true
 		}
 	}
 	if len(tables) == 0 {
@@ -466,7 +470,6 @@ func (t *tx) fenceAll(kind jobKind, id RequestID, refs []catalog.TableRef, r *re
 	for _, d := range tables {
 		j.Tables = append(j.Tables, t.stand(d, true, object.TransactionID{}))
 	}
-	t.saveJob(j)
 	r.Job = j.ID
 	return j
 }

@@ -106,8 +106,16 @@ func (t *tx) restartSequence(c *restartSequence) schemaAnswer {
 
 // sequencesOf are the sequences that belong to columns of a table, ascending by number.
 func (t *tx) sequencesOf(table object.OID) (list []*catalog.Definition) {
-	for _, d := range t.definitions {
-		if d.Sequence != nil && d.Sequence.Owner.Table == table {
+	if t.owned == nil {
+		t.owned = make(map[object.OID][]object.OID)
+		for id, d := range t.definitions {
+			if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
+				t.owned[d.Sequence.Owner.Table] = append(t.owned[d.Sequence.Owner.Table], id)
+			}
+		}
+	}
+	for _, id := range t.owned[table] {
+		if d := t.definitions[id]; d != nil {
 			list = append(list, d)
 		}
 	}

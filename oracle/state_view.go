@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -27,32 +28,50 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 
 // viewless refuses to drop tables that a view reads which stays.
 func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
-	dropped := func(d *catalog.Table) bool {
-		return slices.ContainsFunc(drop, func(r catalog.TableRef) bool { return r.ID == d.ID })
+	if len(drop) == 0 {
+		return nil
 	}
+	dropped, read := tableSet(drop), make(map[object.OID]bool)
 	for _, v := range t.tables {
-		if v.View == nil || dropped(v) {
-			continue
-		}
-		for _, ref := range drop {
-			if d := t.tables[ref.ID]; d != nil && v.View.Reads(d.OID, -1) {
-				return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", d.Name)
+		if v.View != nil && !dropped[v.ID] {
+			for _, n := range v.View.Names[1:] {
+				read[n.Table] = true
 			}
+		}
+	}
+	for _, ref := range drop {
+		if d := t.tables[ref.ID]; d != nil && read[d.OID] {
+			return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", d.Name)
 		}
 	}
 	return nil
 }
 
+func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
+	set := make(map[object.TableID]bool, len(refs))
+	for _, ref := range refs {
+		set[ref.ID] = true
+	}
+	return set
+}
+
 // columnsUnread refuses to drop columns that a view reads.
 func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
+	dropped := make(map[int]bool)
 	for i := range base.Columns {
-		if base.Columns[i].Dropped || !next.Columns[i].Dropped {
-			continue
+		if !base.Columns[i].Dropped && next.Columns[i].Dropped {
+			dropped[i] = true
 		}
-		for _, v := range t.tables {
-			if v.View.Reads(base.OID, i) {
-				return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", base.Name)
-			}
+	}
+	if len(dropped) == 0 {
+		return nil
+	}
+	reads := func(n catalog.NamedTable) bool {
+		return n.Table == base.OID && slices.ContainsFunc(n.Used, func(c int) bool { return dropped[c] })
+	}
+	for _, v := range t.tables {
+		if v.View != nil && slices.ContainsFunc(v.View.Names[1:], reads) {
+			return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", base.Name)
 		}
 	}
 	return nil

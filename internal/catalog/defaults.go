@@ -44,11 +44,6 @@ func (r *Role) SetDefaults(c Class, schema object.OID, l privilege.List) {
 	r.Defaults = append(r.Defaults, Defaults{Class: c, Schema: schema, ACL: l})
 }
 
-// WithoutDefaultsIn returns default privileges without those of schemas.
-func (r *Role) WithoutDefaultsIn(schemas []object.OID) []Defaults {
-	return slices.DeleteFunc(slices.Clone(r.Defaults), func(d Defaults) bool { return slices.Contains(schemas, d.Schema) })
-}
-
 // DenyDefaults takes from another role what it would have on what the role will make.
 func (r *Role) DenyDefaults(role object.RoleID) {
 	for _, d := range r.Defaults {

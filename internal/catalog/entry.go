@@ -96,10 +96,6 @@ func (e *Entry) Privileges() privilege.List {
 	return ownerList(e.Owner, e.Class)
 }
 
-// Mentions reports whether a role owns what the entry is about, or has privileges on it, or has
-// given others some.
-func (e *Entry) Mentions(role object.RoleID) bool { return e.Owner == role || e.Grants(role) }
-
 // Grants reports whether the entry's access control lists name a role.
 func (e *Entry) Grants(role object.RoleID) bool {
 	if e.ACL.Mentions(role) {

@@ -75,68 +75,109 @@ func (c *RoleChange) ApplySettings(settings []Setting) ([]Setting, *pgerror.Erro
 	if len(c.Drop) == 0 {
 		return settings, nil
 	}
-	return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
-		return slices.ContainsFunc(c.Drop, func(gone Role) bool { return gone.ID == s.Role })
-	}), nil
+	dropped := c.dropped()
+	return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool { return dropped[s.Role] }), nil
+}
+
+func (c *RoleChange) dropped() map[object.RoleID]bool {
+	dropped := make(map[object.RoleID]bool, len(c.Drop))
+	for i := range c.Drop {
+		dropped[c.Drop[i].ID] = true
+	}
+	return dropped
 }
 
 // Apply makes the change. It returns all roles, ascending by name, and those that were changed or
 // made, which newID and newVersion have numbered; roles stays as it is. Who was a member of a role
 // that is dropped is one no more.
 func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion func() uint64) (next, changed []Role, failure *pgerror.Error) {
-	next = slices.Clone(roles)
+	set := newRoleSet(roles)
 	for i := range c.Drop {
 		gone := &c.Drop[i]
-		if failure = gone.refuse(next); failure != nil {
+		if failure = set.refuse(gone); failure != nil {
 			return nil, nil, failure
 		}
 		if gone.Predefined() {
 			return nil, nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop role %s because it is required by the database system", gone.Name)
 		}
-		next = withoutRole(next, gone.ID)
+		set.remove(gone.ID)
 	}
-	dropped := func(m Membership) bool {
-		return slices.ContainsFunc(c.Drop, func(gone Role) bool { return gone.ID == m.Role })
-	}
-	for _, r := range next {
-		if slices.ContainsFunc(r.MemberOf, dropped) {
-			r.MemberOf = slices.DeleteFunc(slices.Clone(r.MemberOf), dropped)
+	dropped := c.dropped()
+	isDropped := func(m Membership) bool { return dropped[m.Role] }
+	for _, r := range roles {
+		if len(dropped) > 0 && !dropped[r.ID] && slices.ContainsFunc(r.MemberOf, isDropped) {
+			r.MemberOf = slices.DeleteFunc(slices.Clone(r.MemberOf), isDropped)
 			changed = append(changed, r)
 		}
 	}
 	for _, r := range c.Set {
-		if failure = r.refuse(next); failure != nil {
+		if failure = set.refuse(&r); failure != nil {
 			return nil, nil, failure
 		}
 		if r.ID == 0 {
 			r.ID = newID()
 		}
-		next = WithRole(next, r)
+		set.put(&r)
 		changed = append(changed, r)
 	}
 	for i := range changed {
 		changed[i].Version = newVersion()
-		next = WithRole(next, changed[i])
+		set.put(&changed[i])
 	}
-	return next, changed, nil
+	return set.list(roles, changed), changed, nil
+}
+
+// roleSet is roles while they are changed.
+type roleSet struct {
+	byID   map[object.RoleID]*Role
+	byName map[string]*Role
+}
+
+func newRoleSet(roles []Role) roleSet {
+	s := roleSet{make(map[object.RoleID]*Role, len(roles)), make(map[string]*Role, len(roles))}
+	for i := range roles {
+		s.put(&roles[i])
+	}
+	return s
+}
+
+// put adds a role, which replaces that of the same id.
+func (s roleSet) put(r *Role) {
+	s.remove(r.ID)
+	s.byID[r.ID], s.byName[r.Name] = r, r
+}
+
+func (s roleSet) remove(id object.RoleID) {
+	if r := s.byID[id]; r != nil {
+		delete(s.byID, id)
+		delete(s.byName, r.Name)
+	}
 }
 
 // refuse says why a role cannot be replaced: it was changed meanwhile, or another one has its
 // name.
-func (r *Role) refuse(roles []Role) *pgerror.Error {
-	known := r.ID == 0
-	for i := range roles {
-		switch other := &roles[i]; {
-		case other.ID == r.ID:
-			known = other.Version == r.Version
-		case other.Name == r.Name:
-			return pgerror.New(pgerror.DuplicateObject, "role \"%s\" already exists", r.Name)
-		}
+func (s roleSet) refuse(r *Role) *pgerror.Error {
+	if other := s.byName[r.Name]; other != nil && other.ID != r.ID {
+		return pgerror.New(pgerror.DuplicateObject, "role \"%s\" already exists", r.Name)
 	}
-	if !known {
+	if was := s.byID[r.ID]; r.ID != 0 && (was == nil || was.Version != r.Version) {
 		return pgerror.New(pgerror.SerializationFailure, "role \"%s\" was changed by another statement", r.Name)
 	}
 	return nil
+}
+
+// list returns the roles, ascending by name. Each is among those that there were, or those that were changed.
+func (s roleSet) list(were, changed []Role) []Role {
+	list := make([]Role, 0, len(s.byID))
+	for _, roles := range [][]Role{were, changed} {
+		for i := range roles {
+			if s.byID[roles[i].ID] == &roles[i] {
+				list = append(list, roles[i])
+			}
+		}
+	}
+	slices.SortStableFunc(list, func(a, b Role) int { return strings.Compare(a.Name, b.Name) }) // most are in order
+	return list
 }
 
 // WithRole returns roles with one more, which replaces that of the same id.

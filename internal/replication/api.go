@@ -45,6 +45,13 @@ type Committer interface {
 	Committed(index uint64)
 }
 
+// Estimator is an optional ability of a StateMachine.
+type Estimator interface {
+	// Estimate is about what processor time a command that is given to Machine.Propose takes when it is executed, beside
+	// what follows from its size. It may be called at any time.
+	Estimate(command []byte) time.Duration
+}
+
 // Describer is an optional ability of a StateMachine.
 type Describer interface {
 	// Describe says in a few words what a command is, for logs. It is called by who calls

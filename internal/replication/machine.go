@@ -55,7 +55,15 @@ func (m *Machine) Space() *storage.Space { return m.space }
 // command must not be changed any more, also not after an error. See the package
 // comment for errors.
 func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
-	return m.propose(ctx, Addressed{m.id, command}, false)
+	cost := time.Duration(len(command)) * byteCost
+	if e, ok := m.sm.(Estimator); ok {
+		cost += e.Estimate(command)
+	}
+	p, err := m.Enqueue(command, cost)
+	if err != nil {
+		return nil, err
+	}
+	return p.Result(ctx)
 }
 
 // Enqueue is the first half of Propose: it puts a command into the group's queue, and does
