@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/ssmr/ssmr/internal/memory"
+	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/socket"
@@ -34,7 +35,8 @@ type conn struct {
 	pid         uint32
 	reserved    bool // it has one of the places for superusers
 	secret      uint32
-	memory      *memory.Account // of all that is done for the client
+	memory      *memory.Account           // of all that is done for the client
+	tell        func(notify.Notification) // sends one; nil until it is needed
 
 	// skipping says that an error was met in the extended protocol: messages are
 	// discarded until Sync.

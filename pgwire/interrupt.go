@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 )
@@ -68,10 +69,13 @@ func (c *conn) notify() {
 	if !ok || c.session.Status() != session.Idle {
 		return
 	}
-	for _, n := range l.Notifications() {
-		c.w.send(&pgproto3.NotificationResponse{PID: n.PID, Channel: n.Channel, Payload: n.Payload})
-		_ = c.w.flushFull()
+	if c.tell == nil {
+		c.tell = func(n notify.Notification) {
+			c.w.send(&pgproto3.NotificationResponse{PID: n.PID, Channel: n.Channel, Payload: n.Payload})
+			_ = c.w.flushFull()
+		}
 	}
+	l.Notifications(c.tell)
 }
 
 // await waits until the client sends something. It fails with over where that takes longer than limit; 0: no

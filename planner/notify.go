@@ -80,12 +80,11 @@ func (s *Session) announce(events []notify.Event) {
 	}
 }
 
-// Notifications returns what others have said since it was called last.
-func (s *Session) Notifications() []notify.Notification {
-	if s.listener == nil {
-		return nil
+// Notifications calls each for what others have said since it was called last.
+func (s *Session) Notifications(each func(notify.Notification)) {
+	if s.listener != nil {
+		s.listener.Take(each)
 	}
-	return s.listener.Take()
 }
 
 // channels are those that the session listens to.

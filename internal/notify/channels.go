@@ -56,6 +56,7 @@ type Channels struct {
 	channels  map[string][]*Listener
 	listeners map[*Listener]struct{}
 	heard     map[object.NodeID]position
+	delivered uint64
 }
 
 // position is the last notification that came from a node.
@@ -128,11 +129,36 @@ func (c *Channels) Send(list []Notification) {
 
 // deliver hands notifications to sessions of this node. mu is held.
 func (c *Channels) deliver(list []Notification) {
-	for i := range list {
-		for _, l := range slices.Clone(c.channels[list[i].Channel]) {
-			l.add(&list[i])
+	runs := make(map[string]*run)
+	for _, n := range list {
+		if len(c.channels[n.Channel]) == 0 {
+			continue
+		}
+		r := runs[n.Channel]
+		if r == nil {
+			r = new(run)
+			runs[n.Channel] = r
+		}
+		c.delivered++
+		r.list, r.bytes = append(r.list, numbered{n, c.delivered}), r.bytes+size(&n)
+	}
+	for channel, r := range runs {
+		for _, l := range c.channels[channel] {
+			l.add(r)
 		}
 	}
+}
+
+// run is the notifications of one delivery and channel. All who listen share it.
+type run struct {
+	list  []numbered
+	bytes int
+}
+
+// numbered is a notification with its place among all that were delivered.
+type numbered struct {
+	Notification
+	number uint64
 }
 
 // handleDeliver takes notifications that another node sends.
@@ -184,13 +210,13 @@ type Listener struct {
 	wake func()
 
 	// Channels.mu guards what follows.
-	on     map[string]uint64 // channels, and how many the session had begun to listen to before
-	begun  uint64
-	room   memory.Hold // of on
-	come   []Notification
-	bytes  int
-	memory memory.Hold
-	ended  bool
+	on           map[string]uint64 // channels, and how many the session had begun to listen to before
+	begun        uint64
+	room         memory.Hold // of on
+	come         []*run
+	count, bytes int // of what has come
+	memory       memory.Hold
+	ended        bool
 }
 
 // Open makes a session's listener, which has to be closed. Its account is its own: others add to it what they say.
@@ -282,31 +308,46 @@ func (l *Listener) Channels() []string {
 	return slices.SortedFunc(maps.Keys(l.on), func(a, b string) int { return cmp.Compare(l.on[a], l.on[b]) })
 }
 
-// Take returns what has come since it was called last.
-func (l *Listener) Take() []Notification {
+// Take calls each for what has come since it was called last, in order. That keeps its memory meanwhile: the client may not read.
+func (l *Listener) Take(each func(Notification)) {
+	l.c.mu.Lock()
+	runs, held := l.come, memory.Hold{Account: l.memory.Account}
+	held.TakeOver(&l.memory)
+	l.drop()
+	l.c.mu.Unlock()
+	if len(runs) == 0 {
+		return
+	}
+	var list []*numbered
+	for _, r := range runs {
+		for i := range r.list {
+			list = append(list, &r.list[i])
+		}
+	}
+	slices.SortFunc(list, func(a, b *numbered) int { return cmp.Compare(a.number, b.number) })
+	for _, n := range list {
+		each(n.Notification)
+	}
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
-	list := l.come
-	l.drop()
-	return list
+	held.Release()
 }
 
 func (l *Listener) drop() {
-	l.come, l.bytes = nil, 0
+	l.come, l.count, l.bytes = nil, 0, 0
 	l.memory.Release()
 }
 
-// add keeps a notification until the session takes it. mu is held.
-func (l *Listener) add(n *Notification) {
-	size := eventBytes + len(n.Channel) + len(n.Payload)
+// add keeps notifications until the session takes them. mu is held.
+func (l *Listener) add(r *run) {
 	if l.ended {
 		return
 	}
-	if len(l.come) >= maxEvents || l.bytes+size > 2*maxEventBytes || !reserve(&l.memory, size) {
+	if l.count+len(r.list) > maxEvents || l.bytes+r.bytes > 2*maxEventBytes || !reserve(&l.memory, r.bytes) {
 		l.end(errBehind)
 		return
 	}
-	l.come, l.bytes = append(l.come, *n), l.bytes+size
+	l.come, l.count, l.bytes = append(l.come, r), l.count+len(r.list), l.bytes+r.bytes
 	if len(l.come) == 1 {
 		l.wake()
 	}

@@ -6,7 +6,7 @@
 //	listener := channels.Open(pid, account, wake)
 //	listener.Listen("orders")
 //	channels.Send(list)
-//	list := listener.Take()
+//	listener.Take(tellClient)
 //
 // A session gets each notification once, or is ended: it is where it does not take them for too long, and where
 // its node was out of reach for so long that some were dropped.

@@ -74,9 +74,7 @@ func start(t *testing.T, nodes ...object.NodeID) (*network, map[object.NodeID]*C
 func take(t *testing.T, l *Listener, count int) (list []string) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); len(list) < count; time.Sleep(time.Millisecond) {
-		for _, n := range l.Take() {
-			list = append(list, n.Payload)
-		}
+		l.Take(func(n Notification) { list = append(list, n.Payload) })
 		if time.Now().After(deadline) {
 			t.Fatalf("%d of %d notifications came", len(list), count)
 		}
@@ -247,5 +245,45 @@ func TestEvents(t *testing.T) {
 	}
 	if err := e.Add(t.Context(), Event{Channel: "c"}); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
 		t.Errorf("too many: %v", err)
+	}
+}
+
+// TestTakenNotificationsHoldMemory holds that what a client does not read stays in its account, and that what comes on several
+// channels keeps its order.
+func TestTakenNotificationsHoldMemory(t *testing.T) {
+	_, all := start(t, "n1")
+	budget := memory.New(memory.Config{Bytes: 16 << 20})
+	l := all["n1"].Open(1, budget.Open(), func() {})
+	defer l.Close()
+	l.Listen("0")
+	l.Listen("1")
+	list := make([]Notification, 200)
+	for i := range list {
+		list[i] = Notification{PID: uint32(i), Channel: fmt.Sprint(i % 2), Payload: strings.Repeat("x", 7000)}
+	}
+	all["n1"].Send(list)
+	var got []Notification
+	l.Take(func(n Notification) {
+		if got = append(got, n); budget.Taken() < 200*7000 {
+			t.Fatalf("%d bytes are taken", budget.Taken())
+		}
+	})
+	if !slices.Equal(got, list) || budget.Taken() >= 200*7000 {
+		t.Errorf("%d have come, and %d bytes are still taken", len(got), budget.Taken())
+	}
+}
+
+// TestListenersShareNotifications holds that a delivery costs what is said and who listens, and not their product.
+func TestListenersShareNotifications(t *testing.T) {
+	const listeners = 100
+	_, all := start(t, "n1")
+	for pid := range uint32(listeners) {
+		l := all["n1"].Open(pid, nil, func() {})
+		defer l.Close()
+		l.Listen("c")
+	}
+	list := slices.Repeat([]Notification{{Channel: "c"}}, 1000)
+	if n := testing.AllocsPerRun(1, func() { all["n1"].Send(list) }); n > 3*listeners {
+		t.Errorf("%v allocations", n)
 	}
 }

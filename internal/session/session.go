@@ -74,8 +74,8 @@ type Copier interface {
 
 // Listener is a Session whose client hears what other sessions say.
 type Listener interface {
-	// Notifications returns what has come since it was called last.
-	Notifications() []notify.Notification
+	// Notifications calls each for what has come since it was called last.
+	Notifications(each func(notify.Notification))
 }
 
 // Notice is a message that is not an error.
