@@ -43,7 +43,8 @@ func (mv *mover) run(ctx context.Context, sum *moveSum) error {
 		} else if !notExecuted(err) || sum.moved == before && tries >= 3 {
 			return err
 		}
-		mv.asks = nil
+		mv.asks, mv.asked = nil, 0
+		mv.memory.Release()
 		clear(mv.batches)
 		clear(mv.groups)
 	}
@@ -68,6 +69,7 @@ type batch struct {
 	ids     []object.ID
 	reasons []string
 	bytes   []int64
+	idBytes int
 }
 
 // add puts an object in its destination's batch.
@@ -85,7 +87,7 @@ func (mv *mover) add(ctx context.Context, c candidate, to object.PartitionID, by
 		}
 		b.by = by
 	}
-	b.ids = append(b.ids, c.id)
+	b.ids, b.idBytes = append(b.ids, c.id), b.idBytes+len(c.id)
 	if mv.to == 0 {
 		b.reasons, b.bytes = append(b.reasons, reason), append(b.bytes, c.bytes)
 	}
@@ -93,7 +95,7 @@ func (mv *mover) add(ctx context.Context, c candidate, to object.PartitionID, by
 	if rate := mv.e.settings.MoveRate; rate > 0 {
 		size = min(size, rate)
 	}
-	if int64(len(b.ids)) < size {
+	if int64(len(b.ids)) < size && b.idBytes < moveBytes {
 		return nil
 	}
 	return mv.flush(ctx, to)

@@ -185,6 +185,7 @@ func (e *Execution) dryRun(ctx context.Context, m *plan.Move) error {
 	if err != nil {
 		return err
 	}
+	defer s.memory.Release()
 	moves := newDryRun(s)
 	objects, _, err := s.resolve(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -27,8 +28,18 @@ type moveSearch struct {
 	notice string // why the fall-back has chosen
 	// groups are those that were found, where groups are moved.
 	groups map[object.ID]struct{}
+	memory memory.Hold // of groups
 	asks   []candidate // waiting for the policy
+	asked  int64       // bytes of these
 }
+
+const (
+	// moveBytes is from how many bytes on a batch of MaxMoveBatch ends early: of the rows that a policy is asked about, and of the ids
+	// that the oracle is told.
+	moveBytes = 1 << 20
+	// groupBytes is what it takes to remember a group, beside its id.
+	groupBytes = 48
+)
 
 // candidate is an object that the statement means.
 type candidate struct {
@@ -44,6 +55,7 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 	if err != nil {
 		return err
 	}
+	defer search.memory.Release()
 	sum := &moveSum{}
 	mv := newMover(search, sum)
 	err = mv.run(ctx, sum)
@@ -65,6 +77,7 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 
 func (e *Execution) newMoveSearch(m *plan.Move) (*moveSearch, error) {
 	s := &moveSearch{e: e, m: m, snap: e.x.deps.Catalog.Catalog(), policy: e.x.deps.Policies.Place}
+	s.memory.Account = e.held.Account
 	if len(s.snap.Partitions) == 0 {
 		return nil, errNotFormed()
 	}
@@ -211,6 +224,9 @@ func (s *moveSearch) consider(ctx context.Context, c candidate) error {
 		if s.groups == nil {
 			s.groups = make(map[object.ID]struct{})
 		}
+		if err := s.memory.Add(ctx, groupBytes+int64(len(c.id))); err != nil {
+			return err
+		}
 		s.groups[c.id] = struct{}{}
 	}
 	switch {
@@ -220,8 +236,8 @@ func (s *moveSearch) consider(ctx context.Context, c candidate) error {
 		by := catalog.Origin{User: s.e.settings.user(), Policy: s.m.Table.Placement.Policy, Reason: HomeReason}
 		return s.decided(ctx, c, s.snap.Home(s.m.Table, c.id).Partition, by)
 	}
-	s.asks = append(s.asks, c)
-	if len(s.asks) < MaxMoveBatch {
+	s.asks, s.asked = append(s.asks, c), s.asked+c.bytes
+	if len(s.asks) < MaxMoveBatch && s.asked < moveBytes {
 		return nil
 	}
 	return s.ask(ctx)
@@ -247,7 +263,7 @@ func (s *moveSearch) ask(ctx context.Context) error {
 		s.notice = places.Notice
 	}
 	asks := s.asks
-	s.asks = nil
+	s.asks, s.asked = nil, 0
 	for i, c := range asks {
 		if err := s.decided(ctx, c, places.Partitions[i], places.origin(s.e.settings.user(), i)); err != nil {
 			return err

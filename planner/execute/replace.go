@@ -28,6 +28,7 @@ type replacer struct {
 	mu     sync.Mutex // guards what follows, stop and done
 	closed bool
 	queued map[object.ID]struct{}
+	bytes  int       // of their ids
 	ready  []waiting // as they came
 	later  []waiting // by due
 	// room is, for tables with a budget, when there is room for one more object behind those
@@ -62,6 +63,8 @@ func (r replacements) took(request *catalog.MoveRequest, results []catalog.MoveR
 }
 
 const (
+	// maxReplaceBytes bounds the ids that wait.
+	maxReplaceBytes = 4 << 20
 	// maxReplaceFailures is how often an object's move may fail.
 	maxReplaceFailures = 16
 	firstReplacePause  = 100 * time.Millisecond
@@ -104,11 +107,11 @@ func (r *replacer) put(w waiting) {
 	if _, twice := r.queued[w.id]; twice {
 		return
 	}
-	if r.closed || len(r.queued) >= r.x.cfg.ReplaceQueue {
+	if r.closed || len(r.queued) >= r.x.cfg.ReplaceQueue || r.bytes >= maxReplaceBytes {
 		r.dropped.Add(1)
 		return
 	}
-	r.queued[w.id] = struct{}{}
+	r.queued[w.id], r.bytes = struct{}{}, r.bytes+len(w.id)
 	if w.due.IsZero() {
 		r.ready = append(r.ready, w)
 		return
@@ -168,6 +171,7 @@ func (r *replacer) take(now time.Time) (batch []waiting, pause time.Duration) {
 	n := 0
 	for n < len(r.ready) && n < MaxMoveBatch && r.ready[n].id.Table() == r.ready[0].id.Table() {
 		delete(r.queued, r.ready[n].id)
+		r.bytes -= len(r.ready[n].id)
 		n++
 	}
 	batch = slices.Clone(r.ready[:n])

@@ -286,6 +286,23 @@ func TestReplaceIsBounded(t *testing.T) {
 	until(t, "the rest", func() bool { return c.counter("replace_moved") >= 2 })
 }
 
+// TestMoveAsksAboutFewLargeRows holds that the rows which wait for the policy are bounded by their bytes.
+func TestMoveAsksAboutFewLargeRows(t *testing.T) {
+	c := newCountry(t, execute.Config{})
+	c.run("CREATE TABLE big (id int PRIMARY KEY, n int, v text) WITH (placement = 'chosen')")
+	c.run("INSERT INTO big SELECT g, 1, repeat('x', 400000) FROM generate_series(1, 8) AS g")
+	choose, asked := c.w.Choose, 0
+	c.w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) {
+		if asked += len(r.Rows); len(r.Rows) > 3 {
+			t.Errorf("the policy is asked about %d rows at once", len(r.Rows))
+		}
+		return choose(r)
+	}
+	if c.run("MOVE big TO POLICY"); asked != 8 {
+		t.Errorf("it was asked about %d", asked)
+	}
+}
+
 // traces keeps what was touched.
 type traces struct{ told [][]execute.Touch }
 
