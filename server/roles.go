@@ -61,6 +61,7 @@ type roleLog struct {
 	what   string
 	self   object.NodeID
 	logged object.NodeID // the leader that was last logged, "" for none
+	term   uint64        // in which it led
 }
 
 func (l *roleLog) follow(ctx context.Context, changes <-chan replication.Role) {
@@ -87,7 +88,7 @@ func (l *roleLog) follow(ctx context.Context, changes <-chan replication.Role) {
 
 func (l *roleLog) leader(role replication.Role) {
 	switch {
-	case role.Leader == l.logged:
+	case role.Leader == l.logged && (!role.Leading || role.Term == l.term): // with a new term the locks of transactions are gone
 		return
 	case role.Leading:
 		l.log.Info("this node leads "+l.what, "term", role.Term)
@@ -96,5 +97,5 @@ func (l *roleLog) leader(role replication.Role) {
 	default:
 		l.log.Info(l.what+" has a new leader", "leader", role.Leader, "term", role.Term)
 	}
-	l.logged = role.Leader
+	l.logged, l.term = role.Leader, role.Term
 }
