@@ -263,7 +263,7 @@ func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catal
 	}
 	moved := make(map[int]bool) // seen under way, so that "already there" is by this request
 	for logged := false; len(left) > 0; logged = true {
-		ask := part(&request, left)
+		ask := request.Part(left)
 		answer, err := c.call(ctx, methodMove, appendMoveRequest(nil, &ask))
 		if err != nil {
 			return results, unknownOutcome(err, logged, "move")
@@ -288,19 +288,4 @@ func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catal
 		left = pending
 	}
 	return results, nil
-}
-
-// part is a request for some of the objects of another.
-func part(m *catalog.MoveRequest, indexes []int) catalog.MoveRequest {
-	some := catalog.MoveRequest{To: m.To, Pin: m.Pin, Origin: m.Origin}
-	for _, i := range indexes {
-		some.IDs = append(some.IDs, m.IDs[i])
-		if m.Reasons != nil {
-			some.Reasons = append(some.Reasons, m.Reasons[i])
-		}
-		if m.Bytes != nil {
-			some.Bytes = append(some.Bytes, m.Bytes[i])
-		}
-	}
-	return some
 }

@@ -150,6 +150,7 @@ const (
 	copying               // as follows; it is being copied, and the next batch only copies
 	switched              // it has left its source, which has a copy to discard
 	cancelled             // it stays, and copies are discarded; in memory only
+	locked                // it stays, because a transaction has locked it
 )
 
 // settled forgets moves whose source has been told that they are finished.

@@ -62,18 +62,27 @@ func (d *driver) departAndArrive(name string, b *batch) (departed *command.Depar
 // restAfter makes a pause after a step that has copied. None follows where the next one may switch.
 func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
 	for i := range departed.Objects {
-		switch state := departed.Objects[i].Copy; state {
-		case command.Copying, command.CatchingUp:
-			d.rest(step, state == command.CatchingUp)
-		case command.Switched:
+		switch o := &departed.Objects[i]; {
+		case o.Copy == command.Copying && o.Locked:
+			d.sleep(lockedRest)
+		case o.Copy == command.Copying, o.Copy == command.CatchingUp:
+			d.rest(step, o.Copy == command.CatchingUp)
+		case o.Copy == command.Switched:
 			d.pace.switched()
 		}
 	}
 }
 
+// lockedRest is the pause after a switch that has met locks.
+const lockedRest = 50 * time.Millisecond
+
 func (d *driver) rest(step time.Duration, catchingUp bool) {
+	d.sleep(d.pace.took(step, catchingUp, time.Now()))
+}
+
+func (d *driver) sleep(pause time.Duration) {
 	select {
-	case <-time.After(d.pace.took(step, catchingUp, time.Now())):
+	case <-time.After(pause):
 	case <-d.ctx.Done():
 	}
 }
@@ -174,7 +183,9 @@ func (d *driver) depart(b *batch) (departed *command.Departed, reason string, er
 
 // missing says what is to be told of objects that have not departed.
 func missing(departed *command.Departed) string {
-	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool { return !o.Gone && !o.Deferred && o.Copy == command.NotCopied }) {
+	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool {
+		return !o.Gone && !o.Deferred && !o.Locked && o.Copy == command.NotCopied
+	}) {
 		return "some objects were not there to be moved"
 	}
 	return ""
@@ -219,6 +230,8 @@ func newFinish(move object.LocationVersion, departed *command.Departed, reason s
 			c.fates[i] = copying
 		case o.Deferred, o.Copy == command.CaughtUp:
 			c.fates[i] = follows
+		case o.Locked:
+			c.fates[i] = locked
 		}
 	}
 	return c

@@ -88,7 +88,7 @@ func (s *Service) intend(ctx context.Context, w *moveWait) error {
 		return nil
 	}
 	todo := w.todo
-	wanted := part(w.request, todo)
+	wanted := w.request.Part(todo)
 	c := &beginMoves{
 		to: w.request.To, ids: wanted.IDs, at: time.Now().UnixMicro(), whole: true, each: s.cfg.MoveBatch,
 		pin: wanted.Pin, origin: wanted.Origin, reasons: wanted.Reasons,
@@ -217,6 +217,8 @@ func (w *moveWait) take(f *finishedMove, indexes []int) {
 			w.results[i] = catalog.Moved
 		case cancelled:
 			w.results[i] = catalog.MoveCancelled
+		case locked:
+			w.results[i] = catalog.Locked
 		case deferred:
 			w.todo = append(w.todo, i)
 		case follows, copying:

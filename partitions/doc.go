@@ -90,7 +90,7 @@
 // log. Every command passes the table before it is
 // proposed (replica.pass) and waits there for sessions. What is prepared in several groups
 // does not: its sender takes the locks itself, and sends it again. A move to another group waits for
-// locks for a quarter of a second, and takes them away then. Unlock has to be called, whatever became
+// locks for a quarter of a second, and leaves behind what is locked then. Unlock has to be called, whatever became
 // of the rest.
 //
 // A session that waits for itself is found by the leader after some 50 ms, over several groups

@@ -79,37 +79,58 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 	})
 }
 
-// TestMoveOfWhatIsLocked moves an object that a session has locked: to a partition of the same group,
-// where the lock holds on, and to another one, which waits for a while, and takes the lock away then.
+// TestMoveOfWhatIsLocked moves an object that a session has locked, and one that is free: to a partition of the same group,
+// where the lock holds on, and to another one, which waits for a while, and leaves the object behind then.
 func TestMoveOfWhatIsLocked(t *testing.T) {
 	eachLayout(t, func(t *testing.T, groups layout) {
 		nodes := newClusterIn(t, 3, 2, groups, nil)
 		c := nodes[0].client
-		fill(t, c, 2, 2)
-		depart := func(move, id int) time.Duration {
-			began := time.Now()
-			out, err := nodes[1].client.Execute(testContext(t), 1, &command.Depart{Move: object.LocationVersion(move), To: 2, Objects: []object.ID{idOf(id)}})
-			if d, ok := out.(*command.Departed); err != nil || !ok || d.Refusal != nil || !d.Objects[0].Gone {
+		fill(t, c, 2, 4)
+		depart := func(move int, ids ...int) (fates string) {
+			b := &command.Depart{Move: object.LocationVersion(move), To: 2}
+			for _, id := range ids {
+				b.Objects = append(b.Objects, idOf(id))
+			}
+			out, err := nodes[1].client.Execute(testContext(t), 1, b)
+			d, ok := out.(*command.Departed)
+			if err != nil || !ok || d.Refusal != nil {
 				t.Fatalf("%v %+v", err, out)
 			}
-			return time.Since(began)
+			for _, o := range d.Objects {
+				fates += map[[2]bool]string{{true, false}: "gone ", {false, true}: "locked "}[[2]bool{o.Gone, o.Locked}]
+			}
+			return fates
 		}
 		owner := c.NewTransaction()
 		defer c.Unlock(owner)
+		grant := func() command.LockGrant {
+			answer, err := c.Lock(testContext(t), 1, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.Grant
+		}
 		mustLock(t, c, owner, 1, 1000)
-		before, _ := c.Lock(testContext(t), 1, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})
-		took := depart(100, 1000)
-		after, err := c.Lock(testContext(t), 1, &command.LockRequest{Owner: owner, Mode: command.ForUpdate})
-		if err != nil {
-			t.Fatal(err)
+		before, want := grant(), "locked gone "
+		if groups(1) == groups(2) {
+			want = "gone gone "
 		}
-		same := groups(1) == groups(2)
-		if (before.Grant == after.Grant) != same || !same && took < moveWait {
-			t.Errorf("in the same group: %v; the lock %+v became %+v after %s", same, before.Grant, after.Grant, took)
+		if got := depart(100, 1000, 1001); got != want || grant() != before {
+			t.Errorf("the objects are %q, want %q; the lock %+v became %+v", got, want, before, grant())
 		}
-		mustLock(t, c, owner, 1, 1001)
-		time.AfterFunc(moveWait/5, func() { c.Unlock(owner) })
-		depart(101, 1001)
+		mustLock(t, c, owner, 1, 1001) // by somebody who does not know that it has left
+		if got := depart(100, 1000, 1001); got != want {
+			t.Errorf("sent again: the objects are %q, want %q", got, want)
+		}
+		mustLock(t, c, owner, 1, 1002)
+		c.Unlock(owner)
+		move := 101
+		for ; depart(move, 1002) != "gone " && move < 1000; move++ { // Unlock does not wait
+			time.Sleep(time.Millisecond)
+		}
+		if move == 1000 {
+			t.Error("what is not locked any more stays")
+		}
 	})
 }
 

@@ -116,6 +116,10 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	}
 	committed := false
 	defer func() { r.passed(pass, committed) }()
+	if b, ok := body.(*command.Depart); ok && r.leavesGroup(b) && len(pass.IDs)+len(pass.Spans) < len(b.Objects)+len(b.Spans) {
+		body = leavingLocked(*b, pass)
+		encoded = command.WithBody(encoded, body)
+	}
 	if why != 0 || !r.machine.Bounded(body) {
 		sent := []jointCommand{{r.id, encoded, body}}
 		if !conclusive {

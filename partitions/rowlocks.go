@@ -3,6 +3,7 @@ package partitions
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -167,9 +168,9 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.Depart:
-			if b.To != 0 && !b.CopyOnly && !r.beside(b.To) {
-				q.IDs, q.Spans = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...)
-				return q, r.takeAway(ctx, table, q, conclusive)
+			if r.leavesGroup(b) {
+				q.IDs, q.Spans, q.Mode = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...), command.ForUpdate
+				return q, r.passDepart(ctx, table, q, conclusive)
 			}
 		case *command.InstallTable:
 			if r.machine.Fences(b) {
@@ -214,19 +215,43 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 // who want these objects wait as long.
 const moveWait = 250 * time.Millisecond
 
-// takeAway has a departure to another group wait for locks, within a bound. Then they are lost: that
-// group's leader does not know of them.
-func (r *replica) takeAway(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
-	q.Mode = command.ForUpdate
+// leavesGroup reports whether a Depart takes objects to another Raft group, whose leader knows nothing of their locks.
+func (r *replica) leavesGroup(b *command.Depart) bool {
+	return b.To != 0 && !b.CopyOnly && !r.beside(b.To)
+}
+
+// passDepart has such a Depart wait for locks, within a bound. What is locked then is taken out of the request.
+func (r *replica) passDepart(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
 	if !conclusive {
+		table.SkipSlow(q)
 		waiting, cancel := context.WithTimeout(ctx, moveWait)
 		defer cancel()
 		if err := r.await(waiting, table, q); err == nil || ctx.Err() != nil || waiting.Err() == nil {
 			return err
 		}
 	}
-	table.Seize(q)
+	table.SkipHeld(q)
 	return nil
+}
+
+// leavingLocked is a Depart whose objects stay unless they were granted: of a group, in all its spans. That goes through the log, because an
+// earlier attempt may have taken them.
+func leavingLocked(b command.Depart, granted *locks.Request) *command.Depart {
+	free := make(map[object.ID]bool)
+	for _, id := range granted.IDs {
+		free[id] = true
+	}
+	for _, s := range granted.Spans {
+		free[s.Start] = true
+	}
+	held := make(map[string]bool) // keys of groups
+	for _, s := range b.Spans {
+		if !free[s.Start] {
+			held[s.Start.Key()] = true
+		}
+	}
+	b.Locked = slices.DeleteFunc(slices.Clone(b.Objects), func(id object.ID) bool { return free[id] && !held[id.Key()] })
+	return &b
 }
 
 func passWrite(q *locks.Request, w *command.Write) {

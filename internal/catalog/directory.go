@@ -55,6 +55,21 @@ type MoveRequest struct {
 	Bytes []int64
 }
 
+// Part is a request for the objects at these indexes.
+func (m *MoveRequest) Part(indexes []int) MoveRequest {
+	some := MoveRequest{To: m.To, Pin: m.Pin, Origin: m.Origin}
+	for _, i := range indexes {
+		some.IDs = append(some.IDs, m.IDs[i])
+		if m.Reasons != nil {
+			some.Reasons = append(some.Reasons, m.Reasons[i])
+		}
+		if m.Bytes != nil {
+			some.Bytes = append(some.Bytes, m.Bytes[i])
+		}
+	}
+	return some
+}
+
 // MoveResult is what became of one object of a MoveRequest.
 type MoveResult uint8
 
@@ -75,6 +90,8 @@ const (
 	Deferred
 	// MoveCancelled: its group stays, because somebody wants it where it was.
 	MoveCancelled
+	// Locked: it stays, because a transaction has locked it for a while. It can be asked for again.
+	Locked
 )
 
 // String names the result.
@@ -94,6 +111,8 @@ func (r MoveResult) String() string {
 		return "deferred"
 	case MoveCancelled:
 		return "cancelled"
+	case Locked:
+		return "locked"
 	}
 	return "unknown"
 }

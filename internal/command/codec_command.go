@@ -32,6 +32,7 @@ const (
 	kindDepartCopy  // the same with CopyOnly
 	kindArriveSpans // an Arrive with Spans, which come first
 	kindDiscard
+	kindDepartLocked // a Depart with Locked, which come first, and its own kind behind them
 )
 
 // AppendCommand encodes a command.
@@ -87,6 +88,9 @@ func AppendBody(dst []byte, body Body) []byte {
 	case *Write:
 		return appendWrite(append(dst, kindWrite), b)
 	case *Depart:
+		if len(b.Locked) > 0 {
+			dst = appendIDs(append(dst, kindDepartLocked), b.Locked)
+		}
 		kind := kindDepart
 		switch {
 		case b.CopyOnly:
@@ -178,13 +182,11 @@ func (r *reader) body() Body {
 	case kindWrite:
 		return r.write()
 	case kindDepart, kindDepartGroups, kindDepartRows, kindDepartCopy:
-		b := &Depart{Move: r.version(), To: object.PartitionID(r.uint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
-		if kind != kindDepart {
-			b.Spans = r.spans()
-		}
-		if kind == kindDepartRows || kind == kindDepartCopy {
-			b.Rows = r.uint32()
-		}
+		return r.depart(kind)
+	case kindDepartLocked:
+		locked := r.ids()
+		b := r.depart(r.byte())
+		b.Locked = locked
 		return b
 	case kindArrive:
 		return r.arrive()
@@ -246,6 +248,20 @@ func (r *reader) body() Body {
 }
 
 func (r *reader) version() object.LocationVersion { return object.LocationVersion(r.uint()) }
+
+func (r *reader) depart(kind byte) *Depart {
+	b := &Depart{Move: r.version(), To: object.PartitionID(r.uint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
+	switch kind {
+	case kindDepart:
+	case kindDepartGroups:
+		b.Spans = r.spans()
+	case kindDepartRows, kindDepartCopy:
+		b.Spans, b.Rows = r.spans(), r.uint32()
+	default:
+		r.fail("unknown kind of move")
+	}
+	return b
+}
 
 func (r *reader) arrive() *Arrive {
 	b := &Arrive{Move: r.version(), Objects: r.arrivals()}

@@ -31,6 +31,8 @@ const (
 	departureGone byte = 1 << iota
 	departureDeferred
 	departureCopy // times the CopyState
+
+	departureLocked byte = 0x80
 )
 
 // AppendOutcome encodes the answer to a command: a *Departed for a Depart, a *Vote
@@ -158,13 +160,15 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 		d.Objects = make([]Departure, n)
 		for i := range d.Objects {
 			flags := r.byte()
-			if CopyState(flags/departureCopy) > Switched {
+			state := CopyState(flags &^ departureLocked / departureCopy)
+			if state > Switched {
 				r.fail("unknown kind of departure")
 			}
 			d.Objects[i] = Departure{
 				Gone:     flags&departureGone != 0,
 				Deferred: flags&departureDeferred != 0,
-				Copy:     CopyState(flags / departureCopy),
+				Locked:   flags&departureLocked != 0,
+				Copy:     state,
 				Row:      r.bytes(),
 			}
 		}
@@ -187,7 +191,7 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 }
 
 func departureFlags(d *Departure) byte {
-	return flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | byte(d.Copy)*departureCopy
+	return flag(d.Gone, departureGone) | flag(d.Deferred, departureDeferred) | flag(d.Locked, departureLocked) | byte(d.Copy)*departureCopy
 }
 
 func answerFlags(refusal *Refusal, err *pgerror.Error) byte {

@@ -29,6 +29,8 @@ func exampleBodies() []Body {
 		&Write{Kind: Delete, Conflict: ConflictUpdates, Table: 3, Schema: 9, Program: []byte{}, Spans: []Span{{"a", "b"}}, Home: true},
 		&Depart{Move: 1 << 40, To: 2, Objects: []object.ID{"a", "b"}},
 		&Depart{Move: 1},
+		&Depart{Move: 1, To: 2, Objects: []object.ID{"a", "b"}, Locked: []object.ID{"b"}},
+		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, Rows: 64, Locked: []object.ID{"g"}},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}, {"c", "d"}}},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, Rows: 64},
 		&Depart{Move: 1, To: 3, Objects: []object.ID{"g"}, Spans: []Span{{"a", "b"}}, CopyOnly: true},

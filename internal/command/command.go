@@ -192,6 +192,8 @@ type Depart struct {
 	// CopyOnly says that nothing leaves: a group that is being copied is copied further, and others are deferred. It
 	// meets no locks.
 	CopyOnly bool
+	// Locked are those of Objects that stay, because transactions have locked them. The partition's leader fills it in.
+	Locked []object.ID
 }
 
 // Arrival is the Arrive of what has departed, or was copied.
@@ -229,6 +231,8 @@ type Departure struct {
 	// Deferred says that the object stays only because the rows of one answer have
 	// a bound: move it with a later Depart.
 	Deferred bool
+	// Locked says that it stays because of Depart.Locked.
+	Locked bool
 	// Copy says how far a large group has come.
 	Copy CopyState
 	// Revision is that of the row.

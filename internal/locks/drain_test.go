@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -38,7 +39,56 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// Who moves an object away takes it from those who have locked it, and their grant stands no more.
+// A command that has waited in vain goes on without what is locked, and the next one does not wait for the same transactions.
+func TestSkip(t *testing.T) {
+	var table Table
+	around := func(n int) command.Span {
+		id := want(0, 0, n).IDs[0]
+		return command.Span{Start: id, End: id + "\xff"}
+	}
+	move := func() *Request {
+		r := want(0, command.ForUpdate, 1, 2, 3)
+		r.Spans = []command.Span{around(4), around(5), around(6)}
+		return r
+	}
+	has := func(r *Request, ids []int, spans ...command.Span) {
+		t.Helper()
+		if !slices.Equal(r.IDs, want(0, 0, ids...).IDs) || !slices.Equal(r.Spans, spans) {
+			t.Errorf("left are %q and %q, want %v and %q", r.IDs, r.Spans, ids, spans)
+		}
+	}
+	ranged := want(2, command.ForShare)
+	ranged.Spans = []command.Span{around(5)}
+	ask(&table, want(1, command.ForKeyShare, 1, 4), ranged)
+	grant := table.GrantOf(tx(1))
+
+	first := move()
+	table.SkipSlow(first)
+	has(first, []int{1, 2, 3}, around(4), around(5), around(6))
+	table.SkipHeld(first)
+	has(first, []int{2, 3}, around(6))
+	behind := ask(&table, want(3, command.ForUpdate, 2))
+	expect(t, &table, "10", first, behind[0])
+	table.Done(first)
+
+	second := move()
+	table.SkipSlow(second)
+	has(second, []int{2, 3}, around(6)) // it waits for the new holder
+	if table.GrantOf(tx(1)) != grant {
+		t.Error("a grant stands no more")
+	}
+	for n := range 3 {
+		table.Release(tx(1 + n))
+	}
+	last := move()
+	table.SkipSlow(last)
+	has(last, []int{1, 2, 3}, around(4), around(5), around(6))
+	if len(table.tables)+len(table.owners)+len(table.waiting) > 0 {
+		t.Errorf("left: %+v", &table)
+	}
+}
+
+// Who seizes an object takes it from those who have locked it, and their grant stands no more.
 func TestSeize(t *testing.T) {
 	var table Table
 	ask(&table, want(1, command.ForUpdate, 1, 2), want(2, command.ForUpdate, 3))

@@ -64,6 +64,7 @@ type owner struct {
 	asked   []object.PartitionID  // where it has asked for locks
 	first   [1]object.PartitionID // most ask in one
 	gone    bool                  // it has given up everything, though objects may list it still
+	slow    bool                  // a command has waited for it in vain: see SkipHeld
 }
 
 // holds reports whether it has any lock.

@@ -34,11 +34,20 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 	}
 	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
 	left, groups := room{maxCost, maxDepartBytes}, x.groupRoom(b.Rows)
+	locked := make(map[object.ID]bool, len(b.Locked))
+	for _, id := range b.Locked {
+		locked[id] = true
+	}
 	for i, id := range b.Objects {
 		var d command.Departure
-		if len(b.Spans) > 0 || b.CopyOnly {
+		switch {
+		case locked[id]:
+			if d.Locked = true; x.m.copies[id] != nil && !x.m.copies[id].Hidden {
+				d.Copy = command.Copying
+			}
+		case len(b.Spans) > 0 || b.CopyOnly:
 			d, err = x.departGroup(b, id, &groups, answer)
-		} else {
+		default:
 			d, err = x.departOne(b, id, &left)
 		}
 		if err != nil {

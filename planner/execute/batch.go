@@ -16,6 +16,7 @@ type mover struct {
 	*moveSearch
 	results moveResults
 	batches map[object.PartitionID]*batch
+	waits   bool // for objects that are locked, as a statement does
 }
 
 // moveResults hears what became of objects. barred says that it matters that a partition must not get some.
@@ -123,8 +124,7 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 		return err
 	}
 	start := mv.e.x.deps.Clock.Now()
-	results, err := mv.e.x.deps.Mover.Move(ctx, request)
-	barred := mv.results.took(&request, results)
+	barred, err := mv.send(ctx, request)
 	switch {
 	case err != nil && ctx.Err() == nil && pgerror.As(err) == nil:
 		mv.e.x.cfg.Logger.Warn("the oracle could not be asked to move objects", "error", err)
@@ -142,6 +142,33 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 		}
 	}
 	return nil
+}
+
+// lockedPause is the time between two requests for objects that are locked. The oracle does not wait for them: a move that it has
+// begun keeps their table from being changed, also by the transaction that has the locks.
+const lockedPause = 100 * time.Millisecond
+
+// send has objects moved, and tells the results. barred is as in moveResults.
+func (mv *mover) send(ctx context.Context, request catalog.MoveRequest) (barred bool, err error) {
+	waiting, stop := lockTime(ctx, mv.e.settings.LockTimeout)
+	defer stop()
+	for {
+		results, err := mv.e.x.deps.Mover.Move(ctx, request)
+		barred = mv.results.took(&request, results)
+		var locked []int
+		for i, r := range results {
+			if r == catalog.Locked {
+				locked = append(locked, i)
+			}
+		}
+		if err != nil || barred || !mv.waits || locked == nil {
+			return barred, err
+		}
+		if err := sleep(waiting, lockedPause); err != nil {
+			return false, err
+		}
+		request = request.Part(locked)
+	}
 }
 
 // allowed asks whether a partition may get a batch, where no policy's answer was checked

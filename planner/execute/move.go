@@ -46,6 +46,7 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 	}
 	sum := &moveSum{}
 	mv := newMover(search, sum)
+	mv.waits = true
 	err = mv.run(ctx, sum)
 	for _, other := range m.Others {
 		if search.m = other; err == nil {

@@ -210,6 +210,8 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 		case told && was.result == catalog.Deferred:
 			r.deferred.Add(1)
 			r.again(w, t, roomFor(&t.Rules.Budget, was.bytes))
+		case told && was.result == catalog.Locked:
+			r.again(w, t, 0)
 		case told && was.result == catalog.MoveUnknown, !told && err != nil:
 			if w.failures++; w.failures < maxReplaceFailures {
 				r.again(w, t, 0)

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -117,6 +118,69 @@ func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
 		}
 		return seen
 	})
+}
+
+// TestMovesWaitForLocks holds that a move to another Raft group takes no locks away: what is free goes on, the rest follows when
+// the transaction has ended, and that commits.
+func TestMovesWaitForLocks(t *testing.T) {
+	ctx, cluster := context.Background(), harness.Start(t, 3, "--groups", "4")
+	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
+	for _, c := range []struct {
+		table, options, moved string
+		rows                  int // of each of two owners
+	}{
+		{"single", "", "single", 1},
+		{"small", ", 'placement.group' = 'owner'", "GROUP small", 3},
+		{"large", ", 'placement.group' = 'owner'", "GROUP large", 3000},
+	} {
+		t.Run(c.table, func(t *testing.T) {
+			number := func(sql string) (n int) {
+				t.Helper()
+				if err := conn.QueryRow(ctx, strings.ReplaceAll(sql, "$table", c.table)).Scan(&n); err != nil {
+					t.Fatalf("%s: %v", sql, err)
+				}
+				return n
+			}
+			harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE %s (owner int, id int, n int, PRIMARY KEY (owner, id)) WITH (placement = 'least_loaded'%s)", c.table, c.options))
+			harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s SELECT o, g, 0 FROM generate_series(0, 1) o, generate_series(1, %d) g", c.table, c.rows))
+			harness.MustExec(t, conn, fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 1", c.moved))
+			waitUntil(t, "no copy is left", func() bool { return number("SELECT count(*) FROM ssmr.moves WHERE finished IS NULL") == 0 })
+			move, ended := fmt.Sprintf("MOVE %s WHERE owner < 2 TO PARTITION 2", c.moved), make(chan error, 1)
+			lock := func() {
+				harness.MustExec(t, holder, "BEGIN ISOLATION LEVEL READ COMMITTED")
+				harness.MustExec(t, holder, fmt.Sprintf("UPDATE %s SET n = n + 1 WHERE owner = 0 AND id = 1", c.table))
+			}
+			if c.table == "large" { // it is locked when it is being copied
+				go func() { _, err := mover.Exec(ctx, move); ended <- err }()
+				waitUntil(t, "the copy has begun", func() bool {
+					return len(ended) > 0 || number("SELECT count(*) FROM ssmr.moves WHERE state = 'copying'") > 0
+				})
+				lock()
+			} else {
+				lock()
+				harness.MustExec(t, mover, "SET lock_timeout = '50ms'")
+				if _, err := mover.Exec(ctx, move); harness.SQLState(err) != "55P03" {
+					t.Fatalf("with lock_timeout: %v", err)
+				}
+				harness.MustExec(t, mover, "RESET lock_timeout")
+				go func() { _, err := mover.Exec(ctx, move); ended <- err }()
+			}
+			waitUntil(t, "what is free has moved", func() bool { return number("SELECT min(_partition) FROM $table WHERE owner = 1") == 2 })
+			place := number("SELECT min(_partition) FROM $table WHERE owner = 0")
+			harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO %s VALUES (0, 0, 1)", c.table))
+			time.Sleep(time.Second)
+			if now := number("SELECT _partition FROM $table WHERE owner = 0 AND id = 1"); now != place || c.table != "large" && now != 1 {
+				t.Errorf("what is locked has gone to partition %d", now)
+			}
+			harness.MustExec(t, holder, "COMMIT")
+			if err := <-ended; err != nil {
+				t.Fatal(err)
+			}
+			if n, sum := number("SELECT count(*) FROM $table WHERE id > 0 AND _partition = 2"), number("SELECT sum(n) FROM $table"); n != 2*c.rows || sum != 2 {
+				t.Errorf("%d of %d rows have arrived, and %d of 2 writes", n, 2*c.rows, sum)
+			}
+		})
+	}
 }
 
 // whole checks that each group is in one partition.

@@ -27,8 +27,9 @@ const (
 	outgoingStays byte = iota + 1
 	outgoingGone
 	outgoingDeferred
-	outgoingRow  // gone; the revision and the row follow
-	outgoingCopy // the command.CopyState follows; also of a row that was copied
+	outgoingRow    // gone; the revision and the row follow
+	outgoingCopy   // the command.CopyState follows; also of a row that was copied
+	outgoingLocked // the command.CopyState follows
 )
 
 // DecodeMove reads the value of a key under PrefixMoves.
@@ -49,6 +50,8 @@ func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
 // AppendDeparture encodes an outgoing marker.
 func AppendDeparture(dst []byte, d *command.Departure) []byte {
 	switch {
+	case d.Locked:
+		return append(dst, outgoingLocked, byte(d.Copy))
 	case d.Copy != command.NotCopied:
 		return append(dst, outgoingCopy, byte(d.Copy))
 	case d.Gone && d.Row != nil:
@@ -64,12 +67,12 @@ func AppendDeparture(dst []byte, d *command.Departure) []byte {
 
 // DecodeDeparture is the inverse; the row belongs to b.
 func DecodeDeparture(b []byte) (d command.Departure, err error) {
-	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingCopy || b[0] == outgoingCopy && (len(b) != 2 || b[1] > byte(command.Switched)) {
+	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingLocked || b[0] >= outgoingCopy && (len(b) != 2 || b[1] > byte(command.Switched)) {
 		return d, Corrupt("outgoing marker")
 	}
-	if b[0] == outgoingCopy {
+	if b[0] >= outgoingCopy {
 		state := command.CopyState(b[1])
-		return command.Departure{Gone: state == command.Switched, Copy: state}, nil
+		return command.Departure{Gone: state == command.Switched, Locked: b[0] == outgoingLocked, Copy: state}, nil
 	}
 	d.Gone, d.Deferred = b[0] == outgoingGone || b[0] == outgoingRow, b[0] == outgoingDeferred
 	row := b[1:]
