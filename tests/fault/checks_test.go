@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 )
 
 // at makes a result that was acknowledged.
@@ -31,6 +32,26 @@ func finds(t *testing.T, name string, found []violation, want string) {
 		t.Errorf("%s: found nothing, want %q", name, want)
 	case want != "" && !strings.Contains(found[0].what, want):
 		t.Errorf("%s: found %q, want %q", name, found[0].what, want)
+	}
+}
+
+func TestLossesExplainRefusals(t *testing.T) {
+	const second = int64(time.Second)
+	for _, c := range []struct {
+		name     string
+		from, to int64
+		want     string
+	}{
+		{"before a failure", 8 * second, 9 * second, "no leader was lost"},
+		{"until a failure", 9 * second, 11 * second, ""},
+		{"all through a failure", 9 * second, 30 * second, ""},
+		{"from a failure on", 11 * second, 14 * second, ""},
+		{"after a failure", 13 * second, 14 * second, "no leader was lost"},
+	} {
+		var l losses
+		l.mayLose(10*second, 12*second)
+		l.refused(line{From: c.from, To: c.to})
+		finds(t, c.name, l.check(), c.want)
 	}
 }
 

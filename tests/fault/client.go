@@ -95,6 +95,8 @@ type operation struct {
 	conn  *pgx.Conn
 	steps []string
 	begun bool // it has used a transaction
+	// committed says that the transaction was one of READ COMMITTED.
+	committed bool
 }
 
 // note adds a line to what the history tells of the operation.
@@ -120,6 +122,9 @@ func (c *client) run(what string, f func(ctx context.Context, o *operation) erro
 		l.Got = describeError(r.err)
 	}
 	c.log.write(l)
+	if o.committed && r.err != nil && codeOf(r.err) == "40001" {
+		c.node.site.losses.refused(l)
+	}
 	if why := forbidden(r.err, o.begun); why != "" {
 		c.verdict.add(violation{where: c.traffic, what: why, text: fmt.Sprintf("%s at %s, on %s: %s\n%s",
 			what, time.Duration(r.call), c.node.Name, describeError(r.err), strings.Join(o.steps, "\n"))})
@@ -148,7 +153,7 @@ func (o *operation) undone(ctx context.Context, f func() error) error {
 
 // transaction runs f between BEGIN and COMMIT. Where f fails nothing takes effect.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {
-	o.begun = true
+	o.begun, o.committed = true, strings.Contains(begin, "READ COMMITTED")
 	if _, err := o.conn.Exec(ctx, begin); err != nil {
 		return undone{err}
 	}

@@ -105,7 +105,9 @@ func strikeAll(s *strike, chosen []failure) map[string]int {
 	for s.wait(s.breath/8, s.breath/2); s.stop.Err() == nil; s.wait(s.breath/4, s.breath) {
 		f := chosen[s.rnd.IntN(len(chosen))]
 		counts[f.name]++
+		began := s.log.now()
 		f.strike(s)
+		s.losses.mayLose(began, s.log.now()+int64(failureLate))
 	}
 	return counts
 }

@@ -77,8 +77,14 @@ func start(cfg config, report harness.Reporter, say func(string, ...any)) (*verd
 		_ = log.close()
 		return nil, err
 	}
+	watching, stop := context.WithCancel(context.Background())
+	var watcher sync.WaitGroup
+	watcher.Go(func() { r.site.watchElections(watching) })
 	r.drive()
 	r.finish()
+	stop()
+	watcher.Wait()
+	r.verdict.add(r.site.losses.check()...)
 	for _, l := range r.loads {
 		l.check(r.verdict)
 	}

@@ -28,6 +28,7 @@ type site struct {
 	network *network
 	log     *history
 	verdict *verdict
+	losses  losses
 	say     func(format string, args ...any)
 	// hooks says that the binary has hooks for failures, clocks that clocks can jump.
 	hooks, clocks bool

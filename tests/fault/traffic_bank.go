@@ -15,6 +15,9 @@ import (
 const (
 	bankAccounts = 12
 	bankBalance  = 100 // of each account at first
+	// One of bankSlow transfers under READ COMMITTED keeps a lock for bankPause, which is longer than a move waits.
+	bankSlow  = 25
+	bankPause = 400 * time.Millisecond
 )
 
 // bank is traffic that transfers between accounts: every read of all accounts finds the
@@ -76,9 +79,12 @@ func (b *bank) step(c *client) {
 		case 2:
 			return t.inSteps(ctx, o, " FOR UPDATE")
 		case 3:
-			return t.relative(ctx, o, "SERIALIZABLE")
+			return t.relative(ctx, o, "SERIALIZABLE", 0)
 		}
-		return t.relative(ctx, o, "READ COMMITTED")
+		if c.rnd.IntN(bankSlow) == 0 {
+			return t.relative(ctx, o, "READ COMMITTED", bankPause)
+		}
+		return t.relative(ctx, o, "READ COMMITTED", 0)
 	})
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -117,8 +123,8 @@ func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) e
 	})
 }
 
-// relative changes both accounts without a look at them, always in the order of their ids.
-func (t *bankTransfer) relative(ctx context.Context, o *operation, isolation string) error {
+// relative changes both accounts without a look at them, always in the order of their ids. A pause follows each.
+func (t *bankTransfer) relative(ctx context.Context, o *operation, isolation string, pause time.Duration) error {
 	return o.transaction(ctx, "BEGIN ISOLATION LEVEL "+isolation, func() error {
 		changes := [][2]int64{{t.from, -t.amount}, {t.to, t.amount}}
 		if t.to < t.from {
@@ -128,6 +134,7 @@ func (t *bankTransfer) relative(ctx context.Context, o *operation, isolation str
 			if _, err := o.conn.Exec(ctx, "UPDATE bank SET balance = balance + $2 WHERE id = $1", change[0], change[1]); err != nil {
 				return err
 			}
+			time.Sleep(pause)
 		}
 		return nil
 	})
