@@ -47,8 +47,8 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 	var mu sync.Mutex
 	cancels := make(map[uint64]context.CancelFunc)
 	slots := make(chan struct{}, maxCallsServed)
-	var handlers sync.WaitGroup
-	defer handlers.Wait()
+	handlers := workers{work: make(chan func())}
+	defer handlers.close()
 	defer stop()
 
 	r := bufio.NewReaderSize(socket.Quick(conn), 64<<10)
@@ -96,7 +96,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID) {
 			cancels[id] = cancel
 			mu.Unlock()
 			slots <- struct{}{}
-			handlers.Go(func() {
+			handlers.run(func() {
 				defer func() { // also where a handler ends its goroutine
 					held.Release()
 					held.Account.Close()
