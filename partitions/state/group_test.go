@@ -1,7 +1,11 @@
 package state
 
 import (
+	"context"
 	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -127,6 +131,42 @@ func TestGroupsMoveWhole(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A read of a group finds all of its rows or is refused, while the group leaves and comes back beside it.
+func TestGroupsAreReadWhole(t *testing.T) {
+	a, b := grouped(t, false)
+	for n := range 3 {
+		a.createMember(groupTable, 7, n, groupVersion(false))
+	}
+	var whole, refused atomic.Int64
+	var readers sync.WaitGroup
+	ctx, stop := context.WithCancel(context.Background())
+	for range 3 {
+		readers.Go(func() {
+			for ctx.Err() == nil {
+				switch n := a.ofGroup(groupTable, 7); n {
+				case 3:
+					whole.Add(1)
+				case -1:
+					refused.Add(1)
+				default:
+					t.Errorf("%d of 3 rows were read", n)
+					return
+				}
+				runtime.Gosched()
+			}
+		})
+	}
+	from, to := a, b
+	for move := object.LocationVersion(20); !t.Failed() && (move < 1000 || whole.Load() == 0 || refused.Load() == 0); move++ {
+		depart := departure(t, move, to.m.partition, 7)
+		to.do(depart.Arrival(from.do(depart).(*command.Departed)))
+		from, to = to, from
+		runtime.Gosched()
+	}
+	stop()
+	readers.Wait()
 }
 
 // TestGroupsAreGivenUpEmpty holds that a group is released only where it has no rows, and that a

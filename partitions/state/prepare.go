@@ -378,9 +378,9 @@ func (p *preparing) effects() (*command.Vote, error) {
 func (p *preparing) put(c *stagedCell, e *command.Effect, version object.LocationVersion) error {
 	if c.Present {
 		version = c.Record.Version
-	} else if m, marked, err := p.on.Marker(e.ID); err != nil {
+	} else if vacant, err := p.x.m.live.Tables[e.ID.Table()].Vacant(p.on, e.ID); err != nil {
 		return err
-	} else if marked && m.Kind == stored.Vacant {
+	} else if vacant {
 		if err := p.on.Unmark(e.ID); err != nil {
 			return err
 		}

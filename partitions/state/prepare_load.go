@@ -53,17 +53,18 @@ func (p *preparing) created() ([]stored.Effect, *command.Vote, error) {
 		if exists, err := x.exists(e.ID); exists || err != nil {
 			return nil, &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, err
 		}
-		standing, where, version, err := x.m.live.Stand(x.m.live.Tables[e.ID.Table()], x, &e.Target, true)
+		t := x.m.live.Tables[e.ID.Table()]
+		standing, where, version, err := x.m.live.Stand(t, x, &e.Target, true)
 		if err != nil {
 			return nil, nil, err
 		}
 		refusal = schema.Refuse(refusal, standing, e.ID, where)
-		m, marked, err := x.Marker(e.ID)
+		vacant, err := t.Vacant(x, e.ID)
 		if err != nil {
 			return nil, nil, err
 		}
 		effects[i] = stored.Effect{
-			Present: true, Unmark: marked && m.Kind == stored.Vacant,
+			Present: true, Unmark: vacant,
 			Record: objects.Record{Version: version, Revision: revision, Row: e.Row},
 		}
 	}

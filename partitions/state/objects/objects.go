@@ -48,6 +48,18 @@ func (s Store) Object(id object.ID) (Record, bool, error) {
 	return r, found, err
 }
 
+// Value looks up a key that is kept in the cache under an id, as that of a group's marker is. The value must not be changed.
+func (s Store) Value(id object.ID, key func() []byte) (value []byte, found bool, err error) {
+	r, found, ticket := s.Cache.Get(id)
+	if found {
+		return r.Row, true, nil
+	}
+	if value, found, err = s.Reader.Get(nil, key()); found {
+		s.Cache.put(id, Record{Row: value}, ticket)
+	}
+	return value, found, err
+}
+
 // Read looks an object up, and keeps nothing.
 func (s Store) Read(id object.ID) (Record, bool, error) {
 	var key [128]byte

@@ -25,6 +25,7 @@ type Query struct {
 	moment // fixed by Pin
 	read   *command.Read
 	t      *schema.Table
+	home   bool // it is known, without a look at the snapshot, that all of its spans is here
 
 	started   bool
 	done      bool
@@ -135,11 +136,34 @@ func (q *Query) pinNewest(points int) error {
 		}
 		return nil
 	}
+	before := q.groupVersion(space)
 	if err := q.fix(space, points); err != nil {
 		return err
 	}
+	q.home = before != 0 && before == q.groupVersion(space) // one that had left would have come back with another
 	q.t, q.refusal = q.schema.Planned(q.read.Table, q.read.Schema)
 	return nil
+}
+
+// groupVersion is the location version with which the one group that is read lives here now; 0 where it does not, or that is not
+// known. The cache tells it in a fraction of the time that a snapshot takes to find the group's marker.
+func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
+	if d := q.t.Desc; !q.read.Home || len(q.read.Spans) != 1 || !d.Grouped() || d.Placement.Static || q.read.Spans[0].Start.Table() != d.ID {
+		return 0
+	}
+	group := q.t.Desc.DirectoryID(q.read.Spans[0].Start)
+	if group.Table() != q.t.Desc.Placement.Group.ID { // the span names no group
+		return 0
+	}
+	store := objects.Store{Reader: space, Cache: &q.m.Cache}
+	b, found, _ := store.Value(group, func() []byte { return stored.AppendObjectKey(nil, stored.PrefixMarkers, group) })
+	if !found {
+		return 0
+	}
+	if m, err := stored.DecodeMarker(b); err == nil && m.Kind == stored.Vacant {
+		return m.Version
+	}
+	return 0
 }
 
 // Close lets the pinned state go. Calling it again is harmless.
@@ -270,7 +294,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
 		return err
 	}
-	if q.read.Home && len(q.read.Spans) > 0 {
+	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HasAll(q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {
 			q.refusal = &command.Refusal{Reason: command.Elsewhere}

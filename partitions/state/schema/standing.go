@@ -64,6 +64,15 @@ func (v *Schema) Stand(t *Table, src Source, target *command.Target, creating bo
 	return st, where, target.Version, err
 }
 
+// Vacant reports whether an id is remembered as vacant. That of a group's row never is, so it is not looked for.
+func (t *Table) Vacant(src Source, id object.ID) (bool, error) {
+	if t.Desc.Grouped() {
+		return false, nil
+	}
+	m, found, err := src.Marker(id)
+	return found && m.Kind == stored.Vacant, err
+}
+
 // arrival decides about a version that was made by a move.
 func (v *Schema) arrival(src Source, move object.LocationVersion, id object.ID) (Standing, error) {
 	arrived, err := src.Arrived(move, id)

@@ -4,7 +4,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/objects"
-	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
 // create puts target i in, or does what is to be done where it exists.
@@ -20,9 +19,9 @@ func (o *Writing) create(i int, c *Cell) error {
 	}
 	if !c.Present {
 		// That it was vacant is told by the object's version from now on.
-		if m, marked, err := o.on.Marker(c.ID); err != nil {
+		if vacant, err := o.Table.Vacant(o.on, c.ID); err != nil {
 			return StorageError(err)
-		} else if marked && m.Kind == stored.Vacant {
+		} else if vacant {
 			if err := o.on.Unmark(c.ID); err != nil {
 				return StorageError(err)
 			}
