@@ -34,12 +34,12 @@ func (p *placements) joins() {
 		}
 		p.exec("ANALYZE orders_" + names[i] + ", line_" + names[i])
 	}
-	fmt.Printf("\n# %d orders and %d lines of %d tenants are joined, one run of %d nodes, %s a measurement, best of %d\n",
+	fmt.Printf("\n# %d orders and %d lines of %d tenants are joined, one run of %d nodes, %s a measurement, mean of %d\n",
 		joinTenants*ordersPerTenant, joinTenants*ordersPerTenant*linesPerOrder, joinTenants, p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%-12s %8s %-8s %10s %8s %10s\n", "of", "clients", "table", "tps", "of hash", "ms")
-	show := func(of string, clients int, best []result) {
-		for i, b := range best {
-			fmt.Printf("%-12s %8d %-8s %10.2f %8.2f %10.2f\n", of, clients, names[i], b.tps, b.tps/best[0].tps, b.latency)
+	show := func(of string, clients int, means []result) {
+		for i, b := range means {
+			fmt.Printf("%-12s %8d %-8s %10.2f %8.2f %10.2f\n", of, clients, names[i], b.tps, b.tps/means[0].tps, b.latency)
 		}
 	}
 	for _, n := range p.options.clients {

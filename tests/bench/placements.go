@@ -162,10 +162,10 @@ func (p *placements) partitions() []int {
 // has left to be flushed and compacted.
 const pauseBeforeRun = 2 * time.Second
 
-// compare measures each table, in turns, and returns the best result of each. Each round
+// compare measures each table, in turns, and returns the mean result of each. Each round
 // begins with another table. around is called before and after each measurement.
 func (p *placements) compare(tables []string, measure func(at int) (result, error), around func(at int) (after func())) []result {
-	best := make([]result, len(tables))
+	rounds := make([][]result, len(tables))
 	for round := range p.options.rounds {
 		for n := range tables {
 			i := (n + round) % len(tables)
@@ -177,10 +177,12 @@ func (p *placements) compare(tables []string, measure func(at int) (result, erro
 				p.Fatalf("%s: %v", table, err)
 			}
 			after()
-			if got.tps > best[i].tps {
-				best[i] = got
-			}
+			rounds[i] = append(rounds[i], got)
 		}
 	}
-	return best
+	means := make([]result, len(tables))
+	for i := range means {
+		means[i] = mean(rounds[i])
+	}
+	return means
 }

@@ -35,20 +35,20 @@ func (p *placements) inserts() {
 		}
 		p.exec("CREATE TABLE " + t.table + " (id bigserial PRIMARY KEY, country text NOT NULL, payload text NOT NULL)" + with)
 	}
-	fmt.Printf("\n# inserts by placement, one run of %d nodes, %s a measurement, best of %d\n", p.options.nodes, p.options.time, p.options.rounds)
+	fmt.Printf("\n# inserts by placement, one run of %d nodes, %s a measurement, mean of %d\n", p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%8s %8s %-14s %10s %8s %10s %10s %12s %10s\n", "rows", "clients", "table", "tps", "of hash", "ms", "more ms", "policy ms", "calls")
 	for _, rows := range []int{1, 100} {
 		for _, n := range p.options.clients {
 			asked := make([]calls, len(tables))
-			best := p.compare(tables, func(i int) (result, error) {
+			means := p.compare(tables, func(i int) (result, error) {
 				return pgbench(p.reporter, p.system, insertScript(tables[i], rows, insertPlacements[i].tenant), n, p.options.time)
 			}, func(i int) func() {
 				before := p.calls(insertPlacements[i].policy)
 				return func() { asked[i] = asked[i].plus(p.calls(insertPlacements[i].policy).minus(before)) }
 			})
-			for i, b := range best {
+			for i, b := range means {
 				fmt.Printf("%8d %8d %-14s %10.0f %8.2f %10.2f %10.2f %12.3f %10d\n", rows, n, tables[i],
-					b.tps, b.tps/best[0].tps, b.latency, b.latency-best[0].latency, asked[i].mean(), asked[i].n)
+					b.tps, b.tps/means[0].tps, b.latency, b.latency-means[0].latency, asked[i].mean(), asked[i].n)
 			}
 		}
 	}

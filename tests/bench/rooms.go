@@ -30,23 +30,24 @@ func (p *placements) rooms() {
 		before := p.directoryBytes()
 		p.exec("CREATE TABLE " + r.table + " (room integer, id bigserial, body text NOT NULL, PRIMARY KEY (room, id)) WITH (" + r.with + ")")
 		p.Logf("loading %s", r.table)
-		for range roomMessages {
-			p.exec(fmt.Sprintf("INSERT INTO %s (room, body) SELECT g, '%s' FROM generate_series(1, %d) AS s(g)", r.table, strings.Repeat("x", 80), roomCount))
+		for i := range roomMessages { // through all nodes, so that leadership stays where it is
+			p.execAt(p.nodes[i%len(p.nodes)], fmt.Sprintf("INSERT INTO %s (room, body) SELECT g, '%s' FROM generate_series(1, %d) AS s(g)", r.table, strings.Repeat("x", 80), roomCount))
 		}
 		tables = append(tables, r.table)
 		directory = append(directory, p.directoryBytes()-before)
 	}
-	for _, sites := range [][]site{{{system: p.system}}, p.everyNode()} {
+	for _, sites := range [][]site{p.everyNode(), {{system: p.system}}} { // in this order: leadership comes to one node, and does not spread again
 		where := "all clients at one node, which then leads all partitions"
 		if len(sites) > 1 {
 			where = "clients at all nodes, as those of a pool"
 		}
-		fmt.Printf("\n# the last %d messages of a room are read, and one is posted; %d rooms (Zipf), %s; %d Raft groups, one run of %d nodes, %s a measurement, best of %d\n",
+		fmt.Printf("\n# the last %d messages of a room are read, and one is posted; %d rooms (Zipf), %s; %d Raft groups, one run of %d nodes, %s a measurement, mean of %d\n",
 			lastMessages, roomCount, where, p.options.groups, p.options.nodes, p.options.time, p.options.rounds)
 		fmt.Printf("%8s %-14s %10s %8s %10s %14s %14s %14s %18s\n", "clients", "table", "tps", "of hash", "ms", "processor ms", "reads of one %", "posts of one %", "directory's bytes")
 		for _, n := range p.options.clients {
 			p.roomsAt(sites, n, tables, directory)
 		}
+		fmt.Printf("# leaders of the partitions: %s\n", p.leaders())
 	}
 }
 
@@ -58,7 +59,7 @@ func (p *placements) roomsAt(sites []site, clients int, tables []string, directo
 		}
 	}
 	touched, used, done := make([]touched, len(tables)), make([]time.Duration, len(tables)), make([]float64, len(tables))
-	best := p.compare(tables, func(i int) (result, error) {
+	means := p.compare(tables, func(i int) (result, error) {
 		got, err := p.atOnce(sites, clients, func([]int) script { return roomScript(tables[i]) }, p.options.time)
 		done[i] += got.tps * p.options.time.Seconds()
 		return got, err
@@ -69,10 +70,30 @@ func (p *placements) roomsAt(sites []site, clients int, tables []string, directo
 			touched[i] = touched[i].plus(p.touched().minus(before))
 		}
 	})
-	for i, b := range best {
-		fmt.Printf("%8d %-14s %10.0f %8.2f %10.2f %14.2f %14.1f %14.1f %18d\n", clients, tables[i], b.tps, b.tps/best[0].tps, b.latency,
+	for i, b := range means {
+		fmt.Printf("%8d %-14s %10.0f %8.2f %10.2f %14.2f %14.1f %14.1f %18d\n", clients, tables[i], b.tps, b.tps/means[0].tps, b.latency,
 			milliseconds(used[i])/max(done[i], 1), p.readsOfOne(tables[i]), touched[i].share(), directory[i])
 	}
+}
+
+// execAt executes a statement on a connection of its own.
+func (p *placements) execAt(node system, sql string) {
+	conn, err := pgx.Connect(context.Background(), node.dsn())
+	if err == nil {
+		defer conn.Close(context.Background())
+		_, err = conn.Exec(context.Background(), sql)
+	}
+	if err != nil {
+		p.Fatalf("%s: %v", sql, err)
+	}
+}
+
+// leaders tells who leads each partition.
+func (p *placements) leaders() (list string) {
+	if err := p.conn.QueryRow(context.Background(), "SELECT coalesce(string_agg(leader, ' ' ORDER BY partition), '') FROM ssmr.partitions").Scan(&list); err != nil {
+		p.Fatal(err)
+	}
+	return list
 }
 
 // everyNode has clients at each node.

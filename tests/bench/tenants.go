@@ -41,7 +41,7 @@ func (p *placements) tenants(near bool) {
 	if near {
 		where = "clients at all nodes, near their tenants"
 	}
-	fmt.Printf("\n# %d objects of one tenant by placement, %s, one run of %d nodes, %s a measurement, best of %d\n",
+	fmt.Printf("\n# %d objects of one tenant by placement, %s, one run of %d nodes, %s a measurement, mean of %d\n",
 		objectsTogether, where, p.options.nodes, p.options.time, p.options.rounds)
 	fmt.Printf("%-12s %8s %-14s %10s %8s %10s %10s %16s\n", "as one", "clients", "table", "tps", "of hash", "ms", "retries", "one partition %")
 	for _, kind := range []struct {
@@ -50,15 +50,15 @@ func (p *placements) tenants(near bool) {
 	}{{"transaction", tenantTransaction}, {"message", tenantMessage}, {"statement", tenantStatement}} {
 		for _, n := range p.options.clients {
 			touched := make([]touched, len(tables))
-			best := p.compare(tables, func(i int) (result, error) {
+			means := p.compare(tables, func(i int) (result, error) {
 				return p.atSites(sites[i], n, func(tenants []int) script { return kind.script(tables[i], tenants) }, near)
 			}, func(i int) func() {
 				before := p.touched()
 				return func() { touched[i] = touched[i].plus(p.touched().minus(before)) }
 			})
-			for i, b := range best {
+			for i, b := range means {
 				fmt.Printf("%-12s %8d %-14s %10.0f %8.2f %10.2f %10.2f %16.1f\n", kind.name, n, tables[i],
-					b.tps, b.tps/best[0].tps, b.latency, b.retries, touched[i].share())
+					b.tps, b.tps/means[0].tps, b.latency, b.retries, touched[i].share())
 			}
 		}
 	}
