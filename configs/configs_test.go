@@ -35,6 +35,16 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
+func TestFileNamedByVariable(t *testing.T) {
+	env := []string{"SSMR_CONFIG=cluster-n2.yaml"}
+	if c, err := load(t, "", env); err != nil || c.Node != "n2" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	if c, err := load(t, "node: other\n", env); err != nil || c.Node != "other" {
+		t.Errorf("the flag goes first: got %+v, %v", c, err)
+	}
+}
+
 func TestErrorsNameTheKeyAndWhatIsAllowed(t *testing.T) {
 	nodes := "cluster: {nodes: [{name: n1, address: '127.0.0.1:1'}, {name: n2, address: '127.0.0.1:2'}]}\n"
 	cases := []struct {
@@ -100,6 +110,7 @@ func TestVariablesOfThePlatform(t *testing.T) {
 		"SSMR_SERVICE_HOST=10.0.0.7", "SSMR_SERVICE_PORT=5433", "SSMR_SERVICE_PORT_SQL=5433",
 		"SSMR_PORT=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP_PROTO=tcp",
 		"SSMR_PORT_5433_TCP_PORT=5433", "SSMR_PORT_5433_TCP_ADDR=10.0.0.7", "SSMR_PORT_53_UDP_ADDR=10.0.0.7",
+		"SSMR_PORT_7000_TCP_START=tcp://10.0.0.7:7000", "SSMR_PORT_7000_TCP_END=tcp://10.0.0.7:7002", "SSMR_PORT_7000_TCP_PORT_END=7002",
 		"SSMR_NAME=/web/ssmr", "SSMR_ENV_HOME=/root",
 		"SSMR_HEADLESS_SERVICE_HOST=10.0.0.8", "SSMR_HEADLESS_PORT=tcp://10.0.0.8:5433", "SSMR_HEADLESS_PORT_5433_TCP_ADDR=10.0.0.8",
 		"SSMR_PARTITIONS=5",

@@ -21,7 +21,7 @@ func envName(key string) string {
 // business of this server.
 var ofPlatform = regexp.MustCompile(`^SSMR_(\w+_)?(` +
 	`SERVICE_(HOST|PORT(_\w+)?)=|` +
-	`PORT=\w+://|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|PORT_START|PORT_END|ADDR))?=|` +
+	`PORT=\w+://|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|(PORT_)?(START|END)|ADDR))?=|` +
 	`NAME=/|ENV_\w+=)`)
 
 func readEnvironment(v *viper.Viper, environ []string, sources map[string]string) error {
@@ -41,7 +41,7 @@ func readEnvironment(v *viper.Viper, environ []string, sources map[string]string
 		case ok:
 			v.Set(key, value)
 			sources[key] = "environment variable " + name
-		case !ofPlatform.MatchString(entry):
+		case name != envName("config") && !ofPlatform.MatchString(entry):
 			return fmt.Errorf("environment: unknown variable %s; the nearest known one is %s", name, nearest(name, known))
 		}
 	}

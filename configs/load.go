@@ -32,6 +32,11 @@ func Load(args, environ []string) (*Config, error) {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
 	file := flagValue(flags, "config")
+	for _, entry := range environ {
+		if named, ok := strings.CutPrefix(entry, envName("config")+"="); ok && !flags.Changed("config") {
+			file = named
+		}
+	}
 	v := viper.New()
 	for _, k := range keys {
 		v.SetDefault(k.name, k.fallback)
