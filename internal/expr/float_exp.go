@@ -58,20 +58,17 @@ func expTwofold(x twofold) (t twofold, k int) {
 	return t, int(n)
 }
 
-// ordinary tells floats that are far from the ends of their range.
-func ordinary(x float64) bool { return math.Abs(x) > 0x1p-1000 && math.Abs(x) < 0x1p1000 }
+// normal tells finite floats that have all their digits.
+func normal(x float64) bool { return math.Abs(x) >= 0x1p-1022 && math.Abs(x) <= math.MaxFloat64 }
 
 // expFloat is e^x.
-func expFloat(x float64) float64 {
-	near := math.Exp(x)
-	if !ordinary(near) {
-		return near
-	}
-	return roundExp(twofold{x, 0})
-}
+func expFloat(x float64) float64 { return roundExp(twofold{x, 0}) }
 
 // roundExp is e^x, rounded once.
 func roundExp(x twofold) float64 {
+	if !(math.Abs(x.hi) < 750) { // 0, infinite, or no number
+		return math.Exp(x.hi)
+	}
 	t, k := expTwofold(x)
 	one := twoSum(1, t.hi)
 	return math.Ldexp(one.hi+(one.lo+t.lo), k)
@@ -91,7 +88,7 @@ func lnFloat(x float64) float64 {
 	if x > 0 && x < 0x1p-1022 { // math.Log is wrong there on some processors
 		return lnFloat(x*0x1p54) - 54*math.Ln2
 	}
-	if !ordinary(x) || x <= 0 || math.Abs(x-1) < 0x1p-10 {
+	if !normal(x) || x < 0 {
 		return math.Log(x)
 	}
 	l := lnTwofold(x)
@@ -116,7 +113,7 @@ func log10Float(x float64) float64 {
 // powerFloat is x^y.
 func powerFloat(x, y float64) float64 {
 	near := math.Pow(x, y)
-	if !ordinary(near) || !ordinary(x) || !ordinary(y) || math.Abs(math.Abs(x)-1) < 0x1p-10 {
+	if math.IsNaN(near) || !normal(x) || !normal(y) || math.Abs(y) > 0x1p70 {
 		return near
 	}
 	return math.Copysign(roundExp(lnTwofold(math.Abs(x)).times(twofold{y, 0})), near)

@@ -329,12 +329,40 @@ func asind(x float64) float64 {
 		return -asind(-x)
 	}
 	if x <= 0.5 {
-		return math.Asin(x) / math.Asin(0.5) * 30
+		return asin(x) / asin(0.5) * 30
 	}
-	return 90 - math.Acos(x)/math.Acos(0.5)*60
+	return 90 - acos(x)/acos(0.5)*60
 }
 
-func acosd(x float64) float64 { return 90 - asind(x) }
+func acosd(x float64) float64 {
+	if x > 0.5 {
+		return acos(x) / acos(0.5) * 60
+	}
+	return 90 - asind(x)
+}
+
+// Package math's Asin and Acos lose half of their digits near 1.
+
+func asin(x float64) float64 { return math.Atan2(x, math.Sqrt(math.FMA(-x, x, 1))) }
+
+func acos(x float64) float64 { return math.Atan2(math.Sqrt(math.FMA(-x, x, 1)), x) }
+
+// Its Sinh and Cosh overflow where e^x does, and half of it does not.
+
+func sinh(x float64) float64 {
+	if math.Abs(x) > 700 {
+		return math.Copysign(cosh(x), x)
+	}
+	return math.Sinh(x)
+}
+
+func cosh(x float64) float64 {
+	if math.Abs(x) > 700 {
+		root := expFloat(math.Abs(x) / 2)
+		return root / 2 * root
+	}
+	return math.Cosh(x)
+}
 
 func atand(x float64) float64 { return math.Atan(x) / math.Atan(1) * 45 }
 
