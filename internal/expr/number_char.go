@@ -37,7 +37,7 @@ func numberToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 			}
 			d = apd.New(n.Int(), 0)
 		}
-		w.number = roman(d)
+		w.number, w.sign = roman(d), 0
 		if !t.fill {
 			w.number = strings.Repeat(" ", max(15-len(w.number), 0)) + w.number
 		}
@@ -60,6 +60,9 @@ func numberToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return text(s)
 }
 
+// float4Digits are those that a real has for certain.
+const float4Digits = 6
+
 // decimalArg is the number as a numeric; digits bounds those of a float.
 func decimalArg(v datum.Datum, t datum.Type) (*apd.Decimal, int) {
 	switch v.Kind() {
@@ -71,7 +74,7 @@ func decimalArg(v datum.Datum, t datum.Type) (*apd.Decimal, int) {
 		}
 		digits := 15
 		if t.OID == datum.Float4.OID {
-			digits = 6
+			digits = float4Digits
 		}
 		var d apd.Decimal
 		d.SetString(strconv.FormatFloat(v.Float(), 'f', -1, 64))
@@ -156,7 +159,7 @@ type numberWriter struct {
 	spaces       int    // places in front of the number
 	count, place int
 	signWrote    bool
-	started      bool // a digit was written
+	started      bool // the last place has got a digit
 	bracket      bool
 	lsign        signPlace
 	unordered    bool // what is no number would get the ending of an ordinal
@@ -194,7 +197,9 @@ func (w *numberWriter) numericDigits(d *apd.Decimal) {
 // floatDigits rounds the exact value of a float, half to even, to so many digits at most.
 func (w *numberWriter) floatDigits(f float64, digits int) {
 	if w.t.multiply {
-		f *= math.Pow10(w.t.multi)
+		if f *= math.Pow10(w.t.multi); digits == float4Digits {
+			f = float64(float32(f))
+		}
 	}
 	if math.Signbit(f) {
 		w.sign, f = '-', -f
@@ -220,10 +225,10 @@ func (w *numberWriter) prepare(post int) {
 	case len(whole) > pre:
 		w.number = strings.Repeat("#", pre) + "." + strings.Repeat("#", post)
 	}
-	w.prepareSign(pre)
+	w.prepareSign(pre, post)
 }
 
-func (w *numberWriter) prepareSign(pre int) {
+func (w *numberWriter) prepareSign(pre, post int) {
 	t := w.t
 	w.bracket, w.lsign = t.bracket, t.lsign
 	if t.plus || t.minus {
@@ -233,11 +238,11 @@ func (w *numberWriter) prepareSign(pre int) {
 			w.bracket = false
 		}
 		w.signWrote = w.sign == '+' && t.fill && t.lsign == noSign
-		if w.lsign == signBefore && t.pre == t.preSign {
+		if w.lsign == signBefore && pre == t.preSign {
 			w.lsign = signAfter
 		}
 	}
-	w.count = t.post + pre - 1
+	w.count = post + pre - 1
 	if t.decimal && t.fill {
 		if dot := strings.IndexByte(w.number, '.'); dot >= 0 {
 			w.last = dot
@@ -288,7 +293,7 @@ func (w *numberWriter) write() string {
 			w.b.WriteByte(' ')
 		case "TH":
 			if w.sign != '-' && !w.t.decimal && !w.t.roman && !strings.HasPrefix(w.number, "#") {
-				w.unordered = w.unordered || w.number == "NaN" || w.number == "Infinity"
+				w.unordered = w.unordered || w.number == "NaN" || w.number == "Infinity" || w.number == "."
 				w.b.WriteString(ordinal(w.number, it.written))
 			}
 		}
@@ -325,6 +330,7 @@ func (w *numberWriter) lastIsPoint() bool { return w.last >= 0 && w.number[w.las
 // digit writes one place of the number.
 func (w *numberWriter) digit(field string) {
 	t := w.t
+	w.started = false
 	if !w.signWrote && (w.place >= w.spaces || t.zero && t.zeroStart == w.place) && (!w.leadingZero() || w.lastIsPoint()) {
 		w.leadingSign()
 	}

@@ -92,7 +92,10 @@ func templateLiteral(s string) (literal, rest string) {
 
 // add takes a field into account.
 func (t *numberTemplate) add(field string) error {
-	if t.scientific && field != "EEEE" {
+	switch {
+	case t.scientific && field == "EEEE":
+		return badNumberTemplate("cannot use \"EEEE\" twice")
+	case t.scientific:
 		return badNumberTemplate("\"EEEE\" must be the last pattern used")
 	}
 	switch field {

@@ -66,12 +66,14 @@ func parseDateTemplate(s string) (*dateTemplate, error) {
 			continue
 		}
 		it := dateItem{}
-		rest := s
-		for len(rest) >= 2 && (rest[:2] == "FM" || rest[:2] == "fm" || rest[:2] == "TM") {
-			it.fill, rest = it.fill || rest[1] != 'T', rest[2:]
+		rest, translated := s, false
+		for len(rest) >= 2 && (rest[:2] == "FM" || rest[:2] == "fm" || rest[:2] == "TM" || rest[:2] == "tm") {
+			tm := rest[0] == 'T' || rest[0] == 't'
+			it.fill, translated, rest = it.fill || !tm, translated || tm, rest[2:]
 		}
 		if f, w := dateField(rest); f != "" {
 			it.field, it.written, s = f, w, rest[len(w):]
+			it.fill = it.fill || translated && (f == "MONTH" || f == "DAY") // names that are translated are not padded
 			if len(s) >= 2 && (s[:2] == "TH" || s[:2] == "th") {
 				it.th, s = s[:2], s[2:]
 			}
@@ -165,6 +167,7 @@ func dateToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		i := v.Interval()
 		m = &moment{interval: true, year: int(i.Months / 12), month: int(i.Months % 12), day: int(i.Days)}
 		m.yday = int(i.Months)*daysPerMonth + int(i.Days)
+		m.days = intervalDay(m.year, m.month, m.day)
 		m.clock(i.Micros)
 	case datum.KindTimestampTZ:
 		if infinite(v.Int()) {
@@ -308,7 +311,7 @@ func intervalDay(year, month, day int) int64 {
 // calendarNumber is the value of a field that follows from the date.
 func (m *moment) calendarNumber(field string) (n int64, width int, ok bool) {
 	y, w := isoWeek(m.days)
-	if y <= 0 {
+	if y <= 0 && !m.interval {
 		y = -(y - 1)
 	}
 	switch field {
@@ -340,9 +343,6 @@ func (m *moment) calendarNumber(field string) (n int64, width int, ok bool) {
 		}
 		return era(int64(m.year), 100), 2, true
 	case "J":
-		if m.interval {
-			return intervalDay(m.year, m.month, m.day) + julianDay2000, 0, true
-		}
 		return m.days + julianDay2000, 0, true
 	}
 	return 0, 0, false

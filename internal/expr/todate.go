@@ -2,6 +2,8 @@ package expr
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -20,7 +22,7 @@ type dateReader struct {
 	year, century, month, day, yday, julian, week, monthWeek int
 	weekday                                                  int // 1: Monday
 	calendar                                                 string
-	hour, minute, second, us                                 int64
+	hour, minute, second, ms, us                             int64 // ms is in microseconds, too
 	pm, am, bc, clock12, shortYear                           bool
 	offset                                                   int64
 	precision                                                int // of FF1 to FF6
@@ -174,14 +176,17 @@ func (r *dateReader) int(i, width int) (n, digits int, err error) {
 		k++
 	}
 	n64, perr := strconv.ParseInt(r.s[:k], 10, 32)
+	fixed := !it.fill && !r.nextEnds(i) && it.field != "J"
 	switch {
+	case fixed && len(r.s) < width:
+		return 0, 0, pgerror.New(pgerror.InvalidDatetimeFormat, "source string too short for \"%s\" formatting field", it.written)
 	case perr != nil && k > 0 && r.s[k-1] >= '0' && r.s[k-1] <= '9':
 		return 0, 0, pgerror.New(pgerror.DatetimeFieldOverflow, "value for \"%s\" in source string is out of range", it.written).
 			WithDetail("Value must be in the range -2147483648 to 2147483647.")
 	case perr != nil:
 		return 0, 0, r.bad(it, cutRunes(r.s, width), "Value must be an integer.")
-	case !it.fill && !r.nextEnds(i) && k < width && r.fx:
-		return 0, 0, pgerror.New(pgerror.InvalidDatetimeFormat, "source string too short for \"%s\" formatting field", it.written)
+	case fixed && k < width:
+		return 0, 0, r.bad(it, cutRunes(r.s, width), fmt.Sprintf("Field requires %d characters, but only %d could be parsed.", width, k))
 	}
 	r.s = r.s[k:]
 	if it.th != "" && len(r.s) >= 2 {
@@ -274,10 +279,8 @@ func (r *dateReader) field(i int) error {
 		}
 		return r.set(&r.weekday, (day+6)%7+1, it)
 	case "RM":
-		word := cutWord(r.s)
-		for k, n := range romanMonths {
-			if strings.EqualFold(word, n) {
-				r.s = r.s[len(n):]
+		for k := range slices.Backward(romanMonths[:]) { // none begins a smaller one
+			if r.oneOf(romanMonths[k:k+1], 0) == 0 {
 				return r.set(&r.month, k+1, it)
 			}
 		}
@@ -308,14 +311,6 @@ func (r *dateReader) field(i int) error {
 		return pgerror.NotSupported("formatting field \"%s\" in to_date and to_timestamp", it.written)
 	}
 	return nil
-}
-
-func cutWord(s string) string {
-	n := 0
-	for n < len(s) && (s[n] >= 'a' && s[n] <= 'z' || s[n] >= 'A' && s[n] <= 'Z') {
-		n++
-	}
-	return s[:n]
 }
 
 func (r *dateReader) badName(it *dateItem) error {
@@ -395,21 +390,25 @@ func (r *dateReader) numberField(i int) error {
 	case "SSSS", "SSSSS":
 		r.hour, r.minute, r.second = int64(n/3600), int64(n/60%60), int64(n%60)
 	case "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
-		if digits > 6 {
-			return r.outOfRange()
+		if it.field == "MS" { // more digits are a number of milliseconds all the same
+			digits = min(digits, 3)
 		}
 		us := int64(n)
 		for ; digits < 6; digits++ {
 			us *= 10
 		}
-		if r.us = us; it.field[0] == 'F' {
+		if it.field == "MS" {
+			r.ms = us
+		} else if r.us = us; it.field[0] == 'F' {
 			r.precision = int(it.field[2] - '0')
 		}
-	case "TZH":
-		r.offset += int64(n) * 3600
-	case "TZM":
+	case "TZH", "TZM":
+		hours := it.field == "TZH"
+		if n < 0 || n > pick(hours, 15, 59) {
+			return pgerror.New("22009", "time zone displacement out of range: \"%s\"", r.whole)
+		}
 		r.hasZone = true
-		r.offset += int64(n) * 60
+		r.offset += int64(n * pick(hours, 3600, 60))
 	}
 	return nil
 }
@@ -433,15 +432,14 @@ func completeYear(n int) int {
 
 // fullYear is the year, counted so that 0 is 1 BC.
 func (r *dateReader) fullYear() int {
-	y := r.year
-	if r.century != 0 && (y == 0 || r.shortYear) { // without a year: the century's first
-		y = (r.century-1)*100 + max(y%100, 1)
-		if r.year != 0 && r.year%100 == 0 {
-			y = r.century * 100
+	sign := pick(r.bc, -1, 1) // what is negative is before Christ, and so the other way round with BC
+	y := sign * r.year
+	if c := sign * r.century; c != 0 && (y == 0 || r.shortYear) {
+		within := cmp.Or(r.year%100, 100)
+		if y == 0 { // the century's first year
+			within = pick(c > 0, 1, 100)
 		}
-	}
-	if r.bc {
-		y = -y // a negative year is one before Christ, and so the other way round with BC
+		y = pick(c > 0, (c-1)*100+within, (c+1)*100-within)
 	}
 	if y < 0 {
 		return y + 1
@@ -475,10 +473,10 @@ func (r *dateReader) date() (int64, error) {
 		switch {
 		case r.year == 0 && r.century == 0 && !r.bc:
 			return 0, pgerror.New(pgerror.InvalidDatetimeFormat, "cannot calculate day of year without year information")
-		case yday < 1 || yday > 366 || yday == 366 && monthDays(y, 2) != 29 && r.calendar != "ISO":
-			return 0, r.outOfRange()
 		case r.calendar == "ISO":
 			return firstWeek + int64(yday) - 1, nil
+		case yday < 1 || yday > 366 || yday == 366 && monthDays(y, 2) != 29:
+			return 0, r.outOfRange()
 		}
 		return datum.DaysOf(y, 1, 1) + int64(yday) - 1, nil
 	}
@@ -504,8 +502,8 @@ func (r *dateReader) clock() (int64, error) {
 			h = 0
 		}
 	}
-	if h < 0 || h > 23 || r.minute < 0 || r.minute > 59 || r.second < 0 || r.second > 59 || r.us < 0 {
+	if h < 0 || h > 23 || r.minute < 0 || r.minute > 59 || r.second < 0 || r.second > 59 || r.ms < 0 || r.us < 0 || r.ms+r.us >= microSecond {
 		return 0, r.outOfRange()
 	}
-	return h*microHour + r.minute*microMinute + r.second*microSecond + r.us, nil
+	return h*microHour + r.minute*microMinute + r.second*microSecond + r.ms + r.us, nil
 }
