@@ -418,6 +418,10 @@ func jsonBuildObject(binary bool) fnx {
 func (w *writer) jsonField(name datum.Datum, nameType datum.Type, v datum.Datum, t datum.Type) {
 	s, err := w.env.textOf(name, nameType)
 	switch name.Kind() {
+	case datum.KindDate, datum.KindTimestamp, datum.KindTimestampTZ:
+		s = isoText(w.env, name, nameType)
+	case datum.KindBool:
+		s = strconv.FormatBool(name.Bool())
 	case datum.KindArray, datum.KindRecord, datum.KindJSON, datum.KindJSONB:
 		err = jsonError("key value must be scalar, not array, composite, or json")
 	}

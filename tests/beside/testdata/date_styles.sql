@@ -9,6 +9,8 @@ SHOW datestyle;
 SELECT * FROM styled ORDER BY id;
 SELECT id, d::text, s::text, z::text, array[d], row(d, s) FROM styled ORDER BY id;
 SELECT to_json(d), to_jsonb(s), to_json(z), row_to_json(styled) FROM styled ORDER BY id;
+SELECT json_build_object(d, 1, s, 2, z, 3, true, 4), jsonb_build_object(d, 1) FROM styled ORDER BY id;
+SELECT json_object_agg(z, id ORDER BY id), jsonb_object_agg(d, id) FROM styled;
 SELECT id FROM styled WHERE d::text = '02/03/2024';
 SET datestyle = 'DMY';
 SHOW datestyle;
