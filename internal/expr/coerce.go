@@ -89,7 +89,8 @@ func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 		return e.read(to, ctx == Explicit)
 	case *ArrayExpr:
 		if _, ok := to.Elem(); !ok {
-			return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type anyarray to type %s", typeName(to))
+			return nil, pgerror.New(pgerror.IndeterminateDatatype, "cannot determine type of empty array").
+				WithHint("Explicitly cast to the desired type, for example ARRAY[]::integer[].")
 		}
 		return &ArrayExpr{Typ: base(to), ext: leafExtent}, nil
 	case *CaseTest:

@@ -63,7 +63,7 @@ func partType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.Type, 
 		return elem, pgerror.New(pgerror.DatatypeMismatch, "cannot subscript type %s because it does not support subscripting", c.Type).At(name.Position())
 	}
 	if isSlice(part) {
-		elem = c.Type.WithMod(-1)
+		elem = c.Type
 	}
 	return elem, nil
 }

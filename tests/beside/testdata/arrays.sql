@@ -127,3 +127,12 @@ INSERT INTO parts (id, a[1]) VALUES (11);
 INSERT INTO parts (id, a[n]) VALUES (11, 1);
 INSERT INTO parts (id, a[1], n) VALUES (12, 1, 2) RETURNING *;
 DROP TABLE parts;
+SELECT array[];
+SELECT array[[],[]];
+-- What is assigned to a slice gets the modifier of the column's type.
+CREATE TABLE sliced (id int PRIMARY KEY, n numeric(3,1)[], v varchar(2)[], t time(0)[]);
+INSERT INTO sliced (id, n[1:1]) VALUES (1, '{1.25}') RETURNING n;
+UPDATE sliced SET n[2:3] = array[2.25, 3.35], v[1:1] = '{"ab  "}', t[1:1] = '{1:02:03.6}' RETURNING *;
+UPDATE sliced SET v[1:1] = '{abc}';
+UPDATE sliced SET n[1:1] = '{100}';
+DROP TABLE sliced;
