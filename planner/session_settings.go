@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -181,7 +182,7 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	if st.Values == nil {
 		return key, "", nil
 	}
-	if value, err = settings.TextOf(known, st); err == nil && known != nil {
+	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
 		value, err = s.readSetting(known, value)
 	}
 	return key, value, err

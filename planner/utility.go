@@ -139,7 +139,7 @@ func (s *Session) setStatement(st *ast.Set) error {
 		return s.reset(st.Name, local)
 	}
 	known, _ := settings.Find(st.Name)
-	value, err := settings.TextOf(known, st)
+	value, err := settings.TextOf(known, st, bind.BuiltinType)
 	if err != nil {
 		return err
 	}

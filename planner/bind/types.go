@@ -35,7 +35,7 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, 
 	}
 	own := n.Schema != "" && n.Schema != "pg_catalog"
 	if !own {
-		t, err := builtinType(n)
+		t, err := BuiltinType(n)
 		b.warnOfPrecision(n, t)
 		if e := pgerror.As(err); e == nil || e.Code != pgerror.UndefinedObject || n.Schema != "" {
 			return t, nil, err
@@ -43,6 +43,9 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, 
 	}
 	d := b.NamedType(n)
 	if d == nil {
+		if _, err := b.search(ast.TableName{Schema: n.Schema, Name: n.Name}); err == nil {
+			return datum.Type{}, nil, pgerror.NotSupported("the row of table %q as a type", n.Name).At(n.Position())
+		}
 		name := n.Name
 		if own {
 			name = n.Schema + "." + name
@@ -71,8 +74,8 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, 
 	return t, nil, nil
 }
 
-// builtinType finds a type of PostgreSQL's.
-func builtinType(n ast.TypeName) (datum.Type, error) {
+// BuiltinType finds a type of PostgreSQL's.
+func BuiltinType(n ast.TypeName) (datum.Type, error) {
 	name := n.Name
 	if err := expr.AbsentType(name); err != nil {
 		return datum.Type{}, err.At(n.Position())

@@ -137,7 +137,12 @@ func CompleteDateStyle(value, old string) string {
 // checkTimeZone reads the name of a time zone, or a number of hours east of UTC.
 func checkTimeZone(s *Setting, value string) (string, error) {
 	name := value
-	if hours, err := strconv.ParseFloat(strings.TrimLeft(value, " "), 64); err == nil {
+	if span, ok := strings.CutPrefix(strings.ToLower(value), "interval"); ok {
+		var err error
+		if name, err = zoneOfInterval(strings.ToUpper(strings.Trim(span, " '")), datum.Interval); err != nil {
+			return "", err
+		}
+	} else if hours, err := strconv.ParseFloat(strings.TrimLeft(value, " "), 64); err == nil {
 		name = zoneOfOffset(time.Duration(hours * float64(time.Hour)))
 	}
 	loc, err := datum.ParseTimeZone(name)
@@ -148,6 +153,20 @@ func checkTimeZone(s *Setting, value string) (string, error) {
 		return loc.String(), nil
 	}
 	return name, nil
+}
+
+// zoneOfInterval is zoneOfOffset for the text of an interval of a type.
+func zoneOfInterval(text string, t datum.Type) (string, error) {
+	d, err := datum.ParseText(text, t, nil)
+	if err != nil {
+		return "", err
+	}
+	span := d.Interval()
+	if span.Months != 0 || span.Days != 0 {
+		return "", pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"TimeZone\": \"%s\"", text).
+			WithDetail("Cannot specify months or days in time zone interval.")
+	}
+	return zoneOfOffset(time.Duration(span.Micros) * time.Microsecond), nil
 }
 
 // zoneOfOffset names the zone at an offset east of UTC as PostgreSQL does:

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"strings"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -10,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// TextOf makes one text of the values of a SET.
-func TextOf(known *Setting, st *ast.Set) (string, error) {
+// TextOf makes one text of the values of a SET. typeOf finds the type that one is written with.
+func TextOf(known *Setting, st *ast.Set, typeOf func(ast.TypeName) (datum.Type, error)) (string, error) {
 	if len(st.Values) > 1 && (known == nil || known.kind != listSetting) {
 		return "", pgerror.New(pgerror.InvalidParameterValue, "SET %s takes only one argument", st.Name)
 	}
@@ -28,16 +27,13 @@ func TextOf(known *Setting, st *ast.Set) (string, error) {
 			if !ok || known == nil || known.Name != "TimeZone" {
 				return "", pgerror.NotSupported("this value of SET").At(v.Position())
 			}
-			d, err := datum.ParseText(l.Text, datum.Interval, nil)
+			t, err := typeOf(v.Type)
 			if err != nil {
 				return "", err
 			}
-			span := d.Interval()
-			if span.Months != 0 || span.Days != 0 {
-				return "", pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"TimeZone\": \"%s\"", l.Text).
-					WithDetail("Cannot specify months or days in time zone interval.")
+			if words[i], err = zoneOfInterval(l.Text, t); err != nil {
+				return "", err
 			}
-			words[i] = zoneOfOffset(time.Duration(span.Micros) * time.Microsecond)
 		default:
 			return "", pgerror.NotSupported("this value of SET").At(v.Position())
 		}
