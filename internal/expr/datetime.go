@@ -226,12 +226,35 @@ func zonedVersus(op opcode) fnx {
 			default:
 				v[i] = d.Int()
 			}
-			if !infinite(v[i]) {
+			if !infinite(v[i]) && v[i] < endTimestamp {
 				v[i] = datum.UTCMicros(v[i], zone(env))
 			}
 		}
 		return compareInts(op, v[0], v[1]), nil
 	}
+}
+
+// TimeBound converts a date or a timestamp to another of these types: no value of that type which is at or above d (lower), or
+// at or below it, lies beyond the result. It is false near the ends of the range.
+func TimeBound(env *Env, d datum.Datum, to datum.Type, lower bool) (datum.Datum, bool) {
+	const margin = 10 * microDay // more than any zone's offset
+	ts := d.Int()
+	if d.Kind() == datum.KindDate {
+		ts = clampDate(ts)
+	}
+	switch {
+	case ts < minTimestamp+margin || ts > endTimestamp-margin:
+		return datum.Null, false
+	case to.Is(datum.TimestampTZ):
+		return datum.NewTimestampTZ(datum.UTCMicros(ts, zone(env))), true
+	case d.Kind() == datum.KindTimestampTZ: // where the clocks are changed, local times are not in the order of time
+		before, now, after := toLocal(env, ts-microDay)+microDay, toLocal(env, ts), toLocal(env, ts+microDay)-microDay
+		ts = pick(lower, min(before, now, after), max(before, now, after))
+	}
+	if to.Is(datum.Date) {
+		return datum.NewDate(microsDate(ts)), true
+	}
+	return datum.NewTimestamp(ts), true
 }
 
 // Arithmetic.

@@ -186,6 +186,10 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 	if err != nil {
 		return nil, err
 	}
+	if len(known.Params) == 0 && len(values) > 1 && len(values) == len(q.columns) {
+		x, err := b.compareOnce(e.Op.Name, values, &q, known)
+		return x, At(err, e)
+	}
 	test, operands, err := b.compareColumns(e.Op.Name, values, &q, list, e)
 	if err != nil {
 		return nil, err
@@ -198,6 +202,31 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 	known.Params, known.Args = append(known.Params, operands.Params...), append(known.Args, operands.Args...)
 	x, err := b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: compared}, datum.Bool, known, nil)
 	return x, At(err, e)
+}
+
+// compareOnce is compareQuery for a query that knows nothing of the row. Its row is one value, so keys can be found by it.
+func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *outerValues) (expr.Expr, error) {
+	base := b.optimizer.Columns(len(values))
+	names, fields := make([]string, len(values)), make([]expr.Expr, len(values))
+	for i, c := range q.columns {
+		names[i], fields[i] = c.Name, expr.NewColumn(base+i, c.Type, c.Name)
+	}
+	row, err := expr.NewRow(names, fields, datum.Record)
+	if err != nil {
+		return nil, err
+	}
+	one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.meaning}, Output: []logical.Column{{Expr: row}}}
+	if row, err = b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: one}, datum.Record, known, nil); err != nil {
+		return nil, err
+	}
+	b.repeats(row)
+	right := make([]expr.Expr, len(values))
+	for i, c := range q.columns {
+		if right[i], err = expr.NewField(row, i, c.Name, c.Type); err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewRowCompare(op, values, right)
 }
 
 // rowQuery binds a query of several columns as that many values.

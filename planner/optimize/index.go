@@ -144,7 +144,7 @@ func (p *Planner) fewInOrder(s *plan.Scan, wanted float64) bool {
 // one more. NULLs of that one may be at the other end.
 func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []command.Order) {
 	by, keys := keyedBy(t, l.Index, keys)
-	fixed := min(fixedColumns(l.Keys), len(l.Index.Keys))
+	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
 	n, reverse, apart := fixed, false, false
 	for i, o := range order {
 		at, ok := keyColumn(by, keys[i])

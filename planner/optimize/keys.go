@@ -125,6 +125,28 @@ func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr
 // say is left: in the places of terms that they do say is nil. nulls says that rows are found also where the
 // columns of the key are NULL.
 func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
+	if a, left = p.certainKeys(t, terms, nulls); a.Keys() {
+		return a, left
+	}
+	for or, beside := range firstOrs(terms) {
+		unless := slices.DeleteFunc(slices.Clone(or.Args), func(x expr.Expr) bool { return !constant(x) })
+		if len(unless) == 0 || len(unless) == len(or.Args) {
+			continue
+		}
+		given, err1 := expr.NewOr(unless...)
+		rest, err2 := expr.NewOr(slices.DeleteFunc(slices.Clone(or.Args), constant)...)
+		if err1 != nil || err2 != nil {
+			continue
+		}
+		if keys, _ := p.certainKeys(t, append(beside, rest), nulls); !keys.All {
+			a.Optional = append(a.Optional, plan.Optional{Unless: given, Keys: keys})
+		}
+	}
+	return a, left
+}
+
+// certainKeys is findKeys without what holds only for some values of the parameters.
+func (p *Planner) certainKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	a = &plan.Access{Table: t}
 	k := keyFinder{planner: p, table: t, lossy: make([]bool, len(terms)), nulls: nulls}
 	k.nullable = slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return !t.Columns[c].NotNull })
@@ -289,10 +311,10 @@ func (k *keyFinder) or(args []expr.Expr, term int) (alts []keyed, ok bool) {
 // comparison is column op value, or value op column.
 func (k *keyFinder) comparison(op string, l, r expr.Expr, term int) ([]keyed, bool) {
 	if i, ok := k.column(l); ok {
-		return k.compare(i, op, r, term)
+		return k.compareOrNear(i, op, r, term)
 	}
 	if i, ok := k.column(r); ok {
-		return k.compare(i, mirror(op), l, term)
+		return k.compareOrNear(i, mirror(op), l, term)
 	}
 	return nil, false
 }
@@ -311,10 +333,28 @@ func mirror(op string) string {
 	return op
 }
 
-func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
-	if !k.value(value, value.Type(), column) {
+// compareOrNear is compare, also for a point in time of another type than the column's: the filter does the rest.
+func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
+	switch {
+	case k.value(value, value.Type(), column):
+		return k.compare(column, op, value, term)
+	case !plan.Near(k.table.Columns[k.table.PrimaryKey[column]].Type, value.Type()) || !constant(value):
 		return nil, false
 	}
+	k.lossy[term] = true
+	switch op {
+	case "<", ">":
+		op += "="
+	case "=":
+		from, _ := k.compare(column, ">=", value, term)
+		to, _ := k.compare(column, "<=", value, term)
+		return k.intersect(from, to), true
+	}
+	return k.compare(column, op, value, term)
+}
+
+// compare is column op value, for a value that can be looked up.
+func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
 	alt := make(keyed, len(k.table.PrimaryKey))
 	c := &alt[column]
 	switch op {
@@ -419,11 +459,13 @@ func (k *keyFinder) rows(e *expr.RowCompare, term int) ([]keyed, bool) {
 	for i := range left {
 		column, ok := k.column(left[i])
 		if !ok || !k.value(right[i], right[i].Type(), column) || equal[0][column].values != nil {
-			if i == 0 {
-				return nil, false
-			}
 			// Rows that are equal so far may or may not belong to it.
 			k.lossy[term] = true
+			if near, ok := k.comparison(op[:1]+"=", left[i], right[i], term); ok {
+				equal = k.intersect(equal, near)
+			} else if i == 0 {
+				return nil, false
+			}
 			return append(alts, equal...), true
 		}
 		strict := op

@@ -1,6 +1,9 @@
 package optimize
 
 import (
+	"math"
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -129,7 +132,24 @@ func (k *keyFinder) finish(a *plan.Access, list []keyed) bool {
 		}
 		a.Alternatives = append(a.Alternatives, out)
 	}
+	if k.nulls {
+		bridgeNulls(a.Alternatives)
+	}
 	return true
+}
+
+// bridgeNulls lets NULLs in where they lie between the alternatives of (a, b) > (x, y): these are one range then, which
+// can be read in its order. The filter of a look-up leaves them out.
+func bridgeNulls(alts []plan.Alternative) {
+	shortest := math.MaxInt
+	for _, alt := range alts {
+		shortest = min(shortest, len(alt.Prefix))
+	}
+	for i := range alts {
+		if r := &alts[i].Range; len(alts[i].Prefix) > shortest && len(r.Lower) > 0 {
+			r.Upper = slices.DeleteFunc(r.Upper, func(b plan.Bound) bool { return b.NotNull })
+		}
+	}
 }
 
 // lose leaves bounds to the filter.

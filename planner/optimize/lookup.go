@@ -148,6 +148,7 @@ func (p *Planner) pays(lookUps, all float64) bool { return lookUps < all || p.Di
 
 func (j *joining) lookedUp(kind plan.JoinKind, left *part, l *leaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*part, error) {
 	a := scan.Access
+	a.Optional = nil // they name the values that the arrays replace
 	arrays := make([]*expr.Param, len(keys))
 	a.Alternatives[0].Paired = len(keys) > 1
 	for i, k := range keys {

@@ -264,7 +264,7 @@ func (p *pipeline) bounded() *plan.Limit {
 // keyOrder reports whether an order is that of the keys, or the reverse of it.
 // Columns of the key that have one value only may be left out.
 func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
-	fixed := fixedColumns(s.Access)
+	fixed := s.Access.FixedColumns()
 	next := 0
 	for _, o := range order {
 		at, isKey := keyColumn(s.Table, s.Program.Project[o.Column])
@@ -289,7 +289,7 @@ func keyOrder(s *plan.Scan, order []command.Order) (reverse, ok bool) {
 // fromEnd reports whether an order that is not that of the keys begins with the reverse of it.
 // A partition that reads from there may stop early.
 func fromEnd(s *plan.Scan, order []command.Order) bool {
-	fixed := fixedColumns(s.Access)
+	fixed := s.Access.FixedColumns()
 	for _, o := range order {
 		if at, isKey := keyColumn(s.Table, s.Program.Project[o.Column]); !isKey || at >= fixed {
 			return isKey && at == fixed && o.Descending
@@ -298,21 +298,3 @@ func fromEnd(s *plan.Scan, order []command.Order) bool {
 	return false
 }
 
-// fixedColumns counts the first columns of the key that have one value only, the same in
-// all alternatives.
-func fixedColumns(a *plan.Access) int {
-	if len(a.Alternatives) == 0 {
-		return 0
-	}
-	first := a.Alternatives[0].Prefix
-	for n := range first {
-		for i := range a.Alternatives {
-			p := a.Alternatives[i].Prefix
-			if n >= len(p) || p[n].Array != nil || len(p[n].Exprs) != 1 ||
-				p[n].Exprs[0] != first[n].Exprs[0] && !expr.Same(p[n].Exprs[0], first[n].Exprs[0]) {
-				return n
-			}
-		}
-	}
-	return len(first)
-}

@@ -29,6 +29,15 @@ type Access struct {
 	Or []*Access
 	// Lookup, where it is not nil, says how the objects can be found by a local index.
 	Lookup *Lookup
+	// Optional narrow its ranges in some executions. The filter says the same.
+	Optional []Optional
+}
+
+// Optional is what a condition like "$1 IS NULL OR key > $1" says: unless the parameters make it true, only these
+// keys can match.
+type Optional struct {
+	Unless expr.Expr
+	Keys   *Access
 }
 
 // Alternative is a conjunction of conditions on the columns of the key: values
@@ -110,7 +119,7 @@ const MaxObjects = 1 << 20
 // MaxObjects.
 func (a *Access) Resolve(env *expr.Env) (Objects, error) {
 	if a.All {
-		return Objects{Spans: []command.Span{command.TableSpan(a.Table.ID)}}, nil
+		return Objects{Spans: a.narrow(env, []command.Span{command.TableSpan(a.Table.ID)})}, nil
 	}
 	if len(a.Alternatives) == 1 && a.Single() && a.Alternatives[0].free() {
 		return a.one(env, &a.Alternatives[0])
@@ -125,24 +134,74 @@ func (a *Access) Resolve(env *expr.Env) (Objects, error) {
 	if err != nil {
 		return Objects{}, err
 	}
+	o.Spans = a.narrow(env, o.Spans)
 	o.Home = len(o.Spans) > 0 && a.SinglePartition()
 	return o, nil
+}
+
+// narrow cuts ranges to what the optional conditions allow. What fails here is left to the filter.
+func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
+	for _, c := range a.Optional {
+		if holds, _, err := expr.EvalBool(c.Unless, env); holds || err != nil {
+			continue
+		}
+		if o, err := c.Keys.Resolve(env); err == nil {
+			spans = intersect(spans, o.asSpans())
+		}
+	}
+	return spans
+}
+
+// asSpans are the objects as ranges, also single ones.
+func (o Objects) asSpans() []command.Span {
+	for _, id := range o.IDs {
+		o.Spans = append(o.Spans, command.Span{Start: id, End: id + "\x00"})
+	}
+	return o.Spans
+}
+
+// intersect is what two lists of ascending, disjoint spans have in common.
+func intersect(a, b []command.Span) (both []command.Span) {
+	for len(a) > 0 && len(b) > 0 {
+		if s := (command.Span{Start: max(a[0].Start, b[0].Start), End: min(a[0].End, b[0].End)}); s.Start < s.End {
+			both = append(both, s)
+		}
+		if a[0].End < b[0].End {
+			a = a[1:]
+		} else {
+			b = b[1:]
+		}
+	}
+	return both
 }
 
 // SinglePartition reports whether the access fixes the columns of the key that the table's groups, or its
 // static placement, are by, each to one value: all objects that it means live together.
 func (a *Access) SinglePartition() bool {
 	p := &a.Table.Placement
-	if a.All || len(a.Alternatives) != 1 || !p.Static && !a.Table.Grouped() || len(p.Columns) == 0 {
+	if a.All || !p.Static && !a.Table.Grouped() || len(p.Columns) == 0 {
 		return false
 	}
-	prefix := a.Alternatives[0].Prefix
-	for i := range slices.Max(p.Columns) + 1 { // all before it are in what a span begins with
-		if i >= len(prefix) || prefix[i].Array != nil || len(prefix[i].Exprs) != 1 {
-			return false
+	return a.FixedColumns() > slices.Max(p.Columns) // all before it are in what a span begins with
+}
+
+// FixedColumns counts the first columns of the key that have one value only, the same in
+// all alternatives.
+func (a *Access) FixedColumns() int {
+	if len(a.Alternatives) == 0 {
+		return 0
+	}
+	first := a.Alternatives[0].Prefix
+	for n := range first {
+		for i := range a.Alternatives {
+			p := a.Alternatives[i].Prefix
+			if n >= len(p) || p[n].Array != nil || len(p[n].Exprs) != 1 ||
+				p[n].Exprs[0] != first[n].Exprs[0] && !expr.Same(p[n].Exprs[0], first[n].Exprs[0]) {
+				return n
+			}
 		}
 	}
-	return true
+	return len(first)
 }
 
 // free reports whether no range leaves out values of the prefix.
@@ -377,9 +436,7 @@ func (r *resolver) objects() (o Objects, err error) {
 	if len(r.spans) == 0 {
 		return Objects{IDs: r.ids}, nil
 	}
-	for _, id := range r.ids {
-		r.spans = append(r.spans, command.Span{Start: id, End: id + "\x00"})
-	}
+	r.spans = Objects{IDs: r.ids, Spans: r.spans}.asSpans()
 	if r.spans, err = expr.Sort(r.env, r.spans, func(a, b command.Span) int { return cmp.Compare(a.Start, b.Start) }); err != nil {
 		return o, err
 	}

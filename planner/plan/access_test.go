@@ -184,6 +184,7 @@ func BenchmarkResolvePoint(b *testing.B) {
 func TestSinglePartition(t *testing.T) {
 	table := *keyTable()
 	one := KeyValues{Exprs: []expr.Expr{expr.NewConst(datum.NewInt(1), datum.Int4)}, Type: datum.Int4}
+	other := KeyValues{Exprs: []expr.Expr{expr.NewConst(datum.NewInt(2), datum.Int4)}, Type: datum.Int4}
 	two := KeyValues{Exprs: append(one.Exprs, one.Exprs...), Type: datum.Int4}
 	array := KeyValues{Array: one.Exprs[0], Type: datum.Int4}
 	for _, c := range []struct {
@@ -198,7 +199,9 @@ func TestSinglePartition(t *testing.T) {
 		{[]int{1, 0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one, one}}}}, true},
 		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{two}}}}, false},
 		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{array}}}}, false},
-		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{one}}}}, false},
+		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{other}}}}, false},
+		{[]int{0}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one}}, {Prefix: []KeyValues{one, other}}}}, true},
+		{[]int{1}, Access{Alternatives: []Alternative{{Prefix: []KeyValues{one, one}}, {Prefix: []KeyValues{one, other}}}}, false},
 		{[]int{0}, Access{Alternatives: []Alternative{{}}}, false},
 		{[]int{0}, Access{All: true}, false},
 		{[]int{0}, Access{}, false},

@@ -111,6 +111,12 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 		}
 		return behind(key), err
 	}
+	if Near(t, b.Type) {
+		var ok bool
+		if d, ok = expr.TimeBound(env, d, t, lower); !ok {
+			return edge{end: !lower}, nil
+		}
+	}
 	inclusive := b.Inclusive
 	v, how := ceiling(d, t)
 	switch how {

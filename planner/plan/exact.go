@@ -29,6 +29,13 @@ func Comparable(column, value datum.Type) bool {
 	return false
 }
 
+// Near reports whether a column and a value are points in time of different types. A bound by such a value has to be
+// inclusive, and may allow some more keys than the comparison does.
+func Near(column, value datum.Type) bool {
+	inTime := func(t datum.Type) bool { return t.Is(datum.Date) || t.Is(datum.Timestamp) || t.Is(datum.TimestampTZ) }
+	return !column.Is(value) && inTime(column) && inTime(value)
+}
+
 // closeness says how a converted value relates to the original.
 type closeness uint8
 

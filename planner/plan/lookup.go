@@ -62,9 +62,7 @@ func (l *Lookup) Resolve(env *expr.Env) *command.Lookup {
 	if err != nil {
 		return nil
 	}
-	for _, id := range o.IDs {
-		o.Spans = append(o.Spans, command.Span{Start: id, End: id + "\x00"})
-	}
+	o.Spans = o.asSpans()
 	found := &command.Lookup{Index: object.OID(l.Keys.Table.ID), Spans: o.Spans, Order: l.Order, Reverse: l.Reverse}
 	if l.NullsApart && len(o.Spans) == 1 {
 		if found.Nulls, err = l.nulls(o.Spans[0].Start); err != nil {

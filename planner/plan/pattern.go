@@ -60,7 +60,7 @@ func likeBeginning(pattern string) (text string, whole bool) {
 // regexBeginning reads the letters behind ^, also those in parentheses.
 func regexBeginning(pattern string) string {
 	rest, ok := strings.CutPrefix(pattern, "^")
-	if !ok || alternates(rest) {
+	if !ok || alternates(rest) || strings.Contains(rest, "(?#") { // a comment may stand before a quantifier
 		return ""
 	}
 	var b strings.Builder

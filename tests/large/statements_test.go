@@ -95,6 +95,8 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE INDEX ON page (kind)")
 	harness.MustExec(t, conn, "CREATE TABLE name (k text PRIMARY KEY)")
 	harness.MustExec(t, conn, "INSERT INTO name SELECT 'user/' || g FROM generate_series(1, 5000) g")
+	harness.MustExec(t, conn, "CREATE TABLE sparse AS SELECT nullif(g % 5, 0) AS a, nullif(g, 7) AS b FROM generate_series(1, 5000) g")
+	harness.MustExec(t, conn, "CREATE INDEX ON sparse (a, b)")
 	harness.MustExec(t, conn, "ANALYZE")
 	wanted := []string{
 		"SELECT * FROM page WHERE tenant = 1 ORDER BY at DESC, id DESC LIMIT 5",
@@ -104,6 +106,12 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 		"SELECT * FROM page WHERE (tenant, at, id) < (1, '2024-01-03 00:00+00', 2880) ORDER BY tenant DESC, at DESC, id DESC LIMIT 5",
 		"SELECT * FROM page WHERE tenant = 1 ORDER BY at DESC, id LIMIT 5",
 		"SELECT * FROM page WHERE tenant = 1 AND (at < '2024-01-03 00:00+00' OR at = '2024-01-03 00:00+00' AND id > 2880) ORDER BY at DESC, id LIMIT 5",
+		"SELECT * FROM page WHERE tenant = 1 AND (at, id) < (date '2024-01-03', 0) ORDER BY at DESC, id DESC LIMIT 5",
+		"SELECT * FROM page WHERE tenant = 1 AND at >= timestamp '2024-01-03' AND at < timestamp '2024-01-03 00:10'",
+		"SELECT * FROM page WHERE tenant = 1 AND (at, id) < (SELECT at, id FROM page WHERE id = 2880) ORDER BY at DESC, id DESC LIMIT 5",
+		"SELECT * FROM page WHERE tenant = 1 AND (now() IS NULL OR (at, id) > ('2024-01-03 00:00+00', 2880)) ORDER BY at, id LIMIT 5",
+		"SELECT * FROM name WHERE now() IS NULL OR k > 'user/4' ORDER BY k LIMIT 5",
+		"SELECT * FROM sparse WHERE (a, b) > (2, 2500) ORDER BY a, b LIMIT 5",
 		"SELECT max(at), min(at) FROM page WHERE tenant = 1",
 		"SELECT min(at), max(at), max(at) - min(at) FROM page WHERE tenant = 1 HAVING max(at) > '2024-01-02'",
 		"SELECT max(k) FROM name",
