@@ -297,4 +297,3 @@ func fromEnd(s *plan.Scan, order []command.Order) bool {
 	}
 	return false
 }
-
