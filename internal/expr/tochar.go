@@ -48,10 +48,10 @@ type dateItem struct {
 	th      string
 }
 
-// numericField reports whether a field reads and writes digits.
+// numericField reports whether a field begins with a digit.
 func (it *dateItem) numericField() bool {
 	switch it.field {
-	case "", "A.D.", "A.M.", "AD", "AM", "B.C.", "BC", "P.M.", "PM", "DAY", "DY", "MONTH", "MON", "RM", "TZ", "OF":
+	case "", "A.D.", "A.M.", "AD", "AM", "B.C.", "BC", "P.M.", "PM", "DAY", "DY", "MONTH", "MON", "RM", "TZ", "TZH", "OF":
 		return false
 	}
 	return true
