@@ -19,7 +19,8 @@
 //
 // A join locks the rows that it gives, not all that it reads (lock.go).
 //
-// Queries within expressions that know the row become joins, where they ask one table by equalities (perrow.go).
+// Queries within expressions that know the row become joins, where they ask one table by equalities (perrow.go). Of
+// those that ask for min or max, one row is read for each where a key has that order (group_ends.go).
 //
 // Tables that share their groups are joined by the partitions as well (colocated.go). Such a query has
 // two plans, and the second one reads them one by one.

@@ -143,12 +143,17 @@ func (j *joining) orders(q *logical.Select) (*leaf, []logical.SortKey) {
 func (j *joining) attempted(tree node, of *leaf, q *logical.Select) float64 {
 	const sure, few = 4, 32
 	p := j.planner
-	if p.attempting || p.statistics(of.rel.(*logical.Table).Table) == nil || !gives(tree, of) || volatile(q) {
+	if p.attempting || !gives(tree, of) || volatile(q) {
 		return 0
 	}
 	all := j.size(of)
-	rows := math.Ceil(sure*p.wanted(q.Limit)*max(all/j.size(tree), 1)) + few
-	if rows*lookUpCost > all {
+	perJoined := max(all/j.size(tree), 1)
+	rows := math.Ceil(sure*p.wanted(q.Limit)*perJoined) + few
+	pays := rows*lookUpCost <= all
+	if p.statistics(of.rel.(*logical.Table).Table) == nil { // sizes are guessed: it is tried where nothing seems to leave rows out
+		pays = perJoined < 2 && rows < all
+	}
+	if !pays {
 		return 0
 	}
 	return rows

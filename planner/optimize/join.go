@@ -56,6 +56,9 @@ func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []conditi
 			found, err = j.indexJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
+			found, err = j.endsJoin(kind, left, n, on)
+		}
+		if found == nil && err == nil {
 			found, err = j.groupedJoin(kind, left, n, on)
 		}
 	case *outerJoin:

@@ -406,10 +406,10 @@ func patternOf(c *expr.Call) plan.Pattern {
 // The filter does the rest.
 func (k *keyFinder) beginning(p plan.Pattern, text, pattern expr.Expr, term int) ([]keyed, bool) {
 	column, ok := k.column(text)
-	if !ok || !k.value(pattern, pattern.Type(), column) || text.Type().Kind() != datum.KindText {
+	if kind := text.Type().Kind(); !ok || !k.value(pattern, pattern.Type(), column) || kind != datum.KindText && kind != datum.KindBytes {
 		return nil, false
 	}
-	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.Begins(c.Value.Text()) {
+	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.Begins(c.Value) {
 		return nil, false
 	}
 	k.lossy[term] = true

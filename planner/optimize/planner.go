@@ -44,7 +44,8 @@ type Planner struct {
 	working     map[*logical.With]int // numbers of the recursive queries
 	recursions  int
 
-	named map[*logical.Select]float64 // see namedRows
+	named      map[*logical.Select]float64 // see namedRows
+	correlated map[*logical.Select]bool    // the queries that groupsOf has made
 
 	steps      int  // see step
 	locksRows  bool // a plan.LockRows was made

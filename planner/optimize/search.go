@@ -100,6 +100,8 @@ func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 		if l, ok := item.(*leaf); ok && len(l.waiting) == 0 {
 			if t, ok := l.rel.(*logical.Table); ok {
 				s.lookUps[i] = j.keysOf(t, l, g.conds, sets)
+			} else {
+				s.lookUps[i] = j.endsOf(l, g, sets)
 			}
 		}
 	}

@@ -98,6 +98,10 @@ func (p *Planner) groupsOf(q *logical.Select, params []*expr.Param) (*grouped, e
 	for i, a := range inner.Aggregates {
 		inner.Output = append(inner.Output, logical.Column{Expr: expr.NewColumn(len(inner.Groups)+i, a.Typ, ""), Name: a.Fn.Name})
 	}
+	if p.correlated == nil {
+		p.correlated = map[*logical.Select]bool{}
+	}
+	p.correlated[&inner] = true
 	return &grouped{logical.Subquery{Base: p.Columns(len(inner.Output)), Query: &inner}, outer}, nil
 }
 

@@ -101,7 +101,7 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 		return first, nil
 	}
 	if b.Pattern != NoPattern {
-		text, whole := b.Pattern.beginning(d.Text())
+		text, whole := b.Pattern.beginning(patternText(d))
 		key := datum.AppendKeyPrefix(nil, datum.NewText(text))
 		if whole {
 			key, err = datum.AppendKey(nil, datum.NewText(text), t)

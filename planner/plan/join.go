@@ -43,6 +43,8 @@ type Join struct {
 	// array of the values of LeftKeys[i]; rows that have a NULL among their keys are left out.
 	// Alternative.Paired finds objects by such arrays. It is never a full join.
 	Arrays []int
+	// OneByOne has Right run once for each different key of these left rows. The parameters hold that key, and no arrays.
+	OneByOne bool
 	// Whole, if not nil, is what a look-up reads in place of Right when there are more left rows than that pays for.
 	Whole *WholeSide
 	// Sorted says that both sides come in the ascending order of their keys, so that they are merged, and neither is

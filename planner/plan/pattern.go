@@ -3,6 +3,8 @@ package plan
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/ssmr/ssmr/internal/datum"
 )
 
 // Pattern is a way to match texts that may tell what they begin with.
@@ -20,9 +22,17 @@ const (
 func (p Pattern) operator() string { return [...]string{"=", "~~", "^@", "~"}[p] }
 
 // Begins reports whether all texts that match have something to begin with.
-func (p Pattern) Begins(pattern string) bool {
-	text, whole := p.beginning(pattern)
+func (p Pattern) Begins(pattern datum.Datum) bool {
+	text, whole := p.beginning(patternText(pattern))
 	return text != "" || whole
+}
+
+// patternText is the text of a pattern, or the bytes of one for bytea: keys have both in one form.
+func patternText(d datum.Datum) string {
+	if d.Kind() == datum.KindBytes {
+		return d.ByteString()
+	}
+	return d.Text()
 }
 
 // beginning returns what all texts begin with that match, or are where it is the whole: maybe

@@ -95,6 +95,8 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 	harness.MustExec(t, conn, "CREATE INDEX ON page (kind)")
 	harness.MustExec(t, conn, "CREATE TABLE name (k text PRIMARY KEY)")
 	harness.MustExec(t, conn, "INSERT INTO name SELECT 'user/' || g FROM generate_series(1, 5000) g")
+	harness.MustExec(t, conn, "CREATE TABLE blob (k bytea PRIMARY KEY)")
+	harness.MustExec(t, conn, "INSERT INTO blob SELECT k::bytea FROM name")
 	harness.MustExec(t, conn, "CREATE TABLE sparse AS SELECT nullif(g % 5, 0) AS a, nullif(g, 7) AS b FROM generate_series(1, 5000) g")
 	harness.MustExec(t, conn, "CREATE INDEX ON sparse (a, b)")
 	harness.MustExec(t, conn, "ANALYZE")
@@ -117,6 +119,7 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 		"SELECT max(k) FROM name",
 		"SELECT min(k) FROM name",
 		"SELECT k FROM name WHERE k LIKE 'user/499%'",
+		"SELECT k FROM blob WHERE k LIKE 'user/499%'",
 		"SELECT k FROM name WHERE k ^@ 'user/499'",
 		"SELECT k FROM name WHERE starts_with(k, 'user/499')",
 		"SELECT k FROM name WHERE k ~ '^user/499'",
@@ -144,20 +147,54 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 			harness.MustExec(t, conn, "UPDATE page SET id = -id WHERE id IN (1, 4999)")
 			harness.MustExec(t, conn, "INSERT INTO name VALUES ('user/4990a')")
 		}
-		rows, err := conn.Query(context.Background(), "EXPLAIN ANALYZE "+sql)
-		if err != nil {
-			t.Fatal(err)
-		}
-		plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		if err != nil {
-			t.Fatalf("%s: %v", sql, err)
-		}
-		looked := 5000
-		for _, line := range plan {
-			_, _ = fmt.Sscanf(line, "Objects Looked At: %d", &looked)
-		}
-		if looked > 100 { // each partition may look at a page
-			t.Errorf("%s (%d): %d objects were looked at\n%s", sql, i/len(wanted), looked, strings.Join(plan, "\n"))
+		if looked, plan := lookedAt(t, conn, sql); looked > 100 { // each partition may look at a page
+			t.Errorf("%s (%d): %d objects were looked at\n%s", sql, i/len(wanted), looked, plan)
 		}
 	}
+}
+
+// TestJoinsReadWhatIsWanted holds that of large tables a page of a join, and the ends of some groups, need few rows, whether
+// there are statistics or not.
+func TestJoinsReadWhatIsWanted(t *testing.T) {
+	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	harness.MustExec(t, conn, "CREATE TABLE room (id bigint PRIMARY KEY, name text)")
+	harness.MustExec(t, conn, "INSERT INTO room SELECT g, 'r' || g FROM generate_series(1, 6) g")
+	harness.MustExec(t, conn, "CREATE TABLE said (room int, ts int, body text, PRIMARY KEY (room, ts))")
+	harness.MustExec(t, conn, "INSERT INTO said SELECT 1 + g % 5, g, 'b' FROM generate_series(1, 8000) g")
+	harness.MustExec(t, conn, "CREATE TABLE noted (id int PRIMARY KEY, room int, ts int)")
+	harness.MustExec(t, conn, "INSERT INTO noted SELECT g, 1 + g % 5, g FROM generate_series(1, 8000) g")
+	harness.MustExec(t, conn, "CREATE INDEX ON noted (room, ts)")
+	for round := range 2 {
+		for sql, most := range map[string]int{
+			"SELECT id, (SELECT max(ts) FROM said WHERE room = r.id) FROM room r":                                                    100,
+			"SELECT id, (SELECT min(ts) FROM noted WHERE room = r.id) FROM room r ORDER BY id LIMIT 3":                               100,
+			"SELECT * FROM room r, LATERAL (SELECT min(ts), max(ts) FROM noted WHERE room = r.id) e WHERE id = 2":                    100,
+			"SELECT * FROM room r WHERE 7998 < (SELECT max(ts) FROM said WHERE room = r.id)":                                         100,
+			"SELECT * FROM room r JOIN said s ON s.room = r.id WHERE r.id = 2 AND ts = (SELECT max(ts) FROM said WHERE room = r.id)": 100,
+			"SELECT * FROM noted n JOIN room r ON r.id = n.room WHERE n.id > 1000 ORDER BY n.id LIMIT 20":                            1000,
+		} {
+			if looked, plan := lookedAt(t, conn, sql); looked > most {
+				t.Errorf("%s (%d): %d objects were looked at\n%s", sql, round, looked, plan)
+			}
+		}
+		harness.MustExec(t, conn, "ANALYZE")
+	}
+}
+
+// lookedAt runs a statement, and returns how many objects it has looked at, and its plan.
+func lookedAt(t *testing.T, conn *pgx.Conn, sql string) (int, string) {
+	t.Helper()
+	rows, err := conn.Query(context.Background(), "EXPLAIN ANALYZE "+sql)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		t.Fatalf("%s: %v", sql, err)
+	}
+	looked := 5000
+	for _, line := range plan {
+		_, _ = fmt.Sscanf(line, "Objects Looked At: %d", &looked)
+	}
+	return looked, strings.Join(plan, "\n")
 }

@@ -25,6 +25,7 @@ type batchedLefts struct {
 	at    int
 	size  int
 	given int64 // rows of all batches
+	asked int64 // keys that were looked up one by one
 	ended bool
 }
 
@@ -53,11 +54,15 @@ func (l *batchedLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bo
 // then takes twice the time of the better way at most, however wrong the estimates were.
 func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
 	whole := r.plan.Whole
-	if whole == nil || l.given < fewLookUps {
+	lookUps, few := l.given, int64(fewLookUps)
+	if r.plan.OneByOne {
+		lookUps, few = l.asked, firstBatch
+	}
+	if whole == nil || lookUps < few {
 		return false
 	}
 	rows, known := r.run.Sources.TableRows(ctx, whole.Table)
-	return known && l.given*whole.KeyCost >= rows
+	return known && lookUps*whole.KeyCost >= rows
 }
 
 // fill reads the next batch, and then what may match it.
@@ -65,6 +70,9 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	r.right.clear()
 	r.run.Values.Release() // the keys of the last batch
 	l.rows, l.at, l.size = l.rows[:0], 0, min(max(firstBatch, 2*l.size), mostBatch)
+	if r.plan.OneByOne { // larger batches save nothing
+		l.size = firstBatch
+	}
 	elems := make([][]datum.Datum, len(r.plan.LeftKeys))
 	for bytes := int64(0); len(l.rows) < l.size && bytes < batchBytes && !l.ended; {
 		row, ok, err := r.left.Next(ctx)
@@ -92,10 +100,36 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	if len(elems[0]) == 0 {
 		return nil
 	}
+	if r.plan.OneByOne {
+		return l.lookUpEach(ctx, r, elems)
+	}
+	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(r.plan.LeftKeys[i].Type(), elems[i]) })
+}
+
+// lookUpEach looks up each of some keys once. elems has them column by column.
+func (l *batchedLefts) lookUpEach(ctx context.Context, r *joinRows, elems [][]datum.Datum) error {
+	for n := range elems[0] {
+		seen := false
+		for m := 0; m < n && !seen; m++ {
+			seen = !slices.ContainsFunc(elems, func(column []datum.Datum) bool { return datum.Compare(column[m], column[n]) != 0 })
+		}
+		if seen {
+			continue
+		}
+		l.asked++
+		if err := r.lookUp(ctx, func(i int) datum.Datum { return elems[i][n] }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookUp runs the right side with a value for each parameter of the join, and keeps its rows.
+func (r *joinRows) lookUp(ctx context.Context, value func(i int) datum.Datum) error {
 	env := r.run.Env
 	defer r.run.useParams(r.run.useParams(slices.Clone(env.Params))) // partitions may still have what was sent before
 	for i, p := range r.plan.Arrays {
-		env.Params[p] = datum.NewArray(r.plan.LeftKeys[i].Type(), elems[i])
+		env.Params[p] = value(i)
 	}
 	right, err := r.openRight()
 	if err != nil {
