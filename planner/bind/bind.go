@@ -198,10 +198,11 @@ type Binder struct {
 	// changes says that WITH has statements that change data: a query finds the rows of all then.
 	changes bool
 	// checking says that the view which is written through, or one above it, has CHECK OPTION.
-	checking bool
-	merging  bool       // the statement is MERGE
-	with     *withScope // the queries of WITH that names can mean here; nil: none
-	steps    int        // references to what differs in each step of a recursive query
+	checking  bool
+	merging   bool       // the statement is MERGE
+	mergeJoin *mergeJoin // its source, if that is a join without a name
+	with      *withScope // the queries of WITH that names can mean here; nil: none
+	steps     int        // references to what differs in each step of a recursive query
 	// bindsAgain is set within bindAgain, copiesOfWith counts its calls, and boundAgain the expressions that it has bound.
 	copiesOfWith int
 	bindsAgain   bool

@@ -57,6 +57,9 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 	case *ast.TableFunc:
 		rows, err = b.fromFunction(f, e)
 	case *ast.Join:
+		if m := b.mergeJoin; m != nil && m.join == e {
+			return m.bind(b, f)
+		}
 		if rows, err = b.join(f, e); e.Alias == "" { // it has no columns of its own
 			return rows, err
 		}

@@ -13,6 +13,7 @@ import (
 // Names in the statement that a MERGE is bound as; nobody else's have blanks at their ends.
 const (
 	mergeRows   = " merge rows "   // the source's rows, with what they met
+	mergeSource = " merge source " // a join without a name
 	mergeNew    = " merge new "    // those that met none
 	mergeKey    = " merge key "    // of the row that was met; a number follows
 	mergeClause = " merge clause " // the number of the clause that a row is for, from 1; 0: of none that is MATCHED
@@ -57,6 +58,9 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.merging = true
+	if join, ok := s.Source.(*ast.Join); ok && join.Alias == "" {
+		b.mergeJoin = &mergeJoin{join: join}
+	}
 	p, err := b.selectStatement(m.result())
 	if err != nil {
 		return nil, err
@@ -93,12 +97,13 @@ func (m *merger) check() error {
 			m.source = ast.SelectItem{Expr: from.Call}.Name()
 		}
 	case *ast.Join:
-		m.source = from.Alias
+		if m.source = from.Alias; m.source == "" {
+			m.source = mergeSource
+		}
 	}
 	switch {
 	case m.source == "":
-		return pgerror.NotSupported("MERGE from a join without a name").
-			WithHint("Put it into a subquery: USING (SELECT ... FROM a JOIN b ...) AS name.").At(s.Source.Position())
+		return pgerror.NotSupported("MERGE from a source without a name").WithHint("Give it an alias.").At(s.Source.Position())
 	case m.source == m.target:
 		return pgerror.New(pgerror.DuplicateAlias, "name \"%s\" specified more than once", m.target).
 			WithDetail("The name is used both as MERGE target table and data source.")

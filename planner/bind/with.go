@@ -348,6 +348,9 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	for i := range r.columns {
 		r.columns[i].hidden = r.columns[i].hidden || b.merging && isMergeColumn(r.columns[i].name)
 	}
+	if b.mergeJoin != nil && (q.Name == mergeRows || q.Name == mergeNew) {
+		b.mergeJoin.split(f, r)
+	}
 	if q.again = q.working; !q.working {
 		q.References++
 	}

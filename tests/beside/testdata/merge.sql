@@ -72,3 +72,20 @@ MERGE INTO mrow USING (SELECT NULL::int AS i) s ON id = i WHEN NOT MATCHED AND s
 MERGE INTO mrow USING (SELECT 4 AS i, 'all' AS x) s ON id = i WHEN NOT MATCHED THEN INSERT (id, w) VALUES (i, (SELECT row_to_json(s)));
 SELECT * FROM mrow ORDER BY id;
 DROP TABLE mrow;
+-- The source is a join without a name.
+CREATE TABLE mt (id int PRIMARY KEY, v int, w text);
+CREATE TABLE ma (id int PRIMARY KEY, k int, x int);
+CREATE TABLE mb (k int PRIMARY KEY, x int, y text);
+INSERT INTO mt VALUES (1, 0, ''), (2, 0, ''), (3, 0, '');
+INSERT INTO ma VALUES (1, 1, 10), (2, 2, 20), (4, 1, 40), (5, 9, 50);
+INSERT INTO mb VALUES (1, 100, 'one'), (2, 200, 'two'), (7, 700, 'seven');
+MERGE INTO mt USING ma a JOIN mb b ON a.k = b.k ON mt.id = a.id WHEN MATCHED AND b.x = 200 THEN DELETE WHEN MATCHED THEN UPDATE SET v = a.x + b.x, w = y WHEN NOT MATCHED AND y = 'one' THEN INSERT VALUES (id, b.x, y);
+SELECT * FROM mt ORDER BY id;
+MERGE INTO mt t USING (ma FULL JOIN mb USING (k)) ON t.id = k WHEN MATCHED AND ma.id = 1 THEN UPDATE SET v = k + (SELECT max(x) FROM mb o WHERE o.k <= mb.k) WHEN NOT MATCHED THEN INSERT VALUES (k, ma.k, coalesce(public.mb.y, 'none'));
+SELECT * FROM mt ORDER BY id;
+MERGE INTO mt USING ma JOIN mb USING (k) AS u CROSS JOIN generate_series(5, 5) g ON mt.id = ma.id WHEN MATCHED THEN UPDATE SET v = u.k + g, w = row_to_json(mb)::text;
+SELECT * FROM mt ORDER BY id;
+MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = ma.id WHEN MATCHED THEN UPDATE SET v = x;
+MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = ma.id WHEN MATCHED THEN UPDATE SET v = id;
+MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = k WHEN MATCHED THEN UPDATE SET v = 1;
+DROP TABLE mt, ma, mb;
