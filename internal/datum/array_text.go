@@ -73,7 +73,12 @@ func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Forma
 // quoteElement quotes the text behind start where an array's syntax needs it.
 func quoteElement(dst []byte, start int, m Meter) []byte {
 	s := dst[start:]
-	if len(s) == 0 || len(s) == 4 && equalFold(string(s), "null") || slices.ContainsFunc(s, quotesElement) {
+	for len(s) > meterBytes && !slices.ContainsFunc(s[:meterBytes], quotesElement) {
+		if s = s[meterBytes:]; spent(m, meterBytes) {
+			return dst
+		}
+	}
+	if n := len(dst) - start; n == 0 || n == 4 && equalFold(string(s), "null") || slices.ContainsFunc(s, quotesElement) {
 		return quote(dst, start, '\\', m)
 	}
 	return dst
@@ -139,7 +144,7 @@ func parseArrayText(s string, elem Type, f *Format) (Datum, error) {
 	for i := range p.dims {
 		p.dims[i] = -1
 	}
-	if err := CheckText(s); err != nil {
+	if err := CheckTextLong(s, f.meter()); err != nil {
 		return Datum{}, err
 	}
 	p.space()

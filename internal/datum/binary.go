@@ -36,7 +36,7 @@ func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
 		return binary.BigEndian.AppendUint64(dst, uint64(d.n))
 	case KindNumeric:
 		var buf apd.Decimal
-		return appendNumericBinary(dst, d.decimal(&buf))
+		return appendNumericBinary(dst, d.decimal(&buf), m)
 	case KindText, KindJSON, KindBytes, KindEnum, KindCIText:
 		if t.OID == QuotedChar.OID {
 			return append(dst, quotedCharByte(d.s))
@@ -87,7 +87,7 @@ const (
 
 // appendNumericBinary: number of digits to the base 10000, weight of the first,
 // sign, display scale, digits.
-func appendNumericBinary(dst []byte, d *apd.Decimal) []byte {
+func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
 	head := func(ndigits, weight int, sign uint16, scale int) {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(ndigits))
 		dst = binary.BigEndian.AppendUint16(dst, uint16(weight))
@@ -109,7 +109,7 @@ func appendNumericBinary(dst []byte, d *apd.Decimal) []byte {
 		return dst
 	}
 	var buf [48]byte
-	digits := d.Coeff.Append(buf[:0], 10)
+	digits := appendDigits(buf[:0], &d.Coeff, m)
 	scale := Scale(d)
 	// lead zeros make the digits before the point a multiple of four.
 	whole := len(digits) - scale

@@ -60,7 +60,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 	}
 	switch kind {
 	case KindNumeric:
-		d, err := parseNumericBinary(b)
+		d, err := parseNumericBinary(b, f.meter())
 		if err == nil {
 			err = f.reserve(d.x.bytes())
 		}
@@ -70,7 +70,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 			return newQuotedChar(b[0]), nil
 		}
 		s := string(b)
-		return NewText(s), CheckText(s)
+		return NewText(s), CheckTextLong(s, f.meter())
 	case KindBytes:
 		return NewBytes(b), nil
 	case KindJSON:
@@ -88,7 +88,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		return NewJSONB(s), err
 	case KindCIText:
 		s := string(b)
-		return NewCIText(s), CheckText(s)
+		return NewCIText(s), CheckTextLong(s, f.meter())
 	case KindEnum:
 		return parseEnum(string(b), t, f)
 	case KindArray:
@@ -147,7 +147,7 @@ func parseFixed(b []byte, t Type, kind Kind) (Datum, error) {
 	return Datum{kind: kind, n: n}, nil
 }
 
-func parseNumericBinary(b []byte) (Datum, error) {
+func parseNumericBinary(b []byte, m Meter) (Datum, error) {
 	if len(b) < 8 {
 		return Datum{}, shortMessage()
 	}
@@ -186,8 +186,11 @@ func parseNumericBinary(b []byte) (Datum, error) {
 		digits = append(digits, '0'+byte(v/1000), '0'+byte(v/100%10), '0'+byte(v/10%10), '0'+byte(v%10))
 	}
 	var raw apd.Decimal
-	if len(digits) > 0 && !setCoeff(&raw.Coeff, string(digits)) {
+	if len(digits) > 0 && !setCoeff(&raw.Coeff, string(digits), m) {
 		return Datum{}, numericOverflow()
+	}
+	if err := Spent(m, len(digits)); err != nil {
+		return Datum{}, err
 	}
 	raw.Exponent = int32(4 * (weight + 1 - ndigits))
 	if err := CheckNumeric(&raw); err != nil {

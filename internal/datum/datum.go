@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
+	"sync/atomic"
 
 	"github.com/cockroachdb/apd/v3"
 )
@@ -59,11 +59,12 @@ type Datum struct {
 	x    *extra
 }
 
-// extra is the part of a value that does not fit in a Datum. Never changed.
+// extra is the part of a value that does not fit in a Datum. Never changed, but for sum.
 type extra struct {
 	dec apd.Decimal
-	arr Array    // of a row: its fields
-	row *RowType // of a row
+	arr Array                   // of a row: its fields
+	row *RowType                // of a row
+	sum atomic.Pointer[summary] // of a long arr, once it was asked for
 }
 
 // Null is the NULL value.
@@ -133,7 +134,8 @@ func NewChar(s string) Datum {
 // Filled is a value of character(n) as one of bpchar.
 func (d Datum) Filled(t Type) Datum {
 	if n, ok := t.MaxLen(); ok && d.kind == KindText {
-		d.n = int64(max(n-utf8.RuneCountInString(d.s), 0))
+		_, missing := byteOffset(d.s, n)
+		d.n = int64(missing)
 	}
 	return d
 }

@@ -15,7 +15,7 @@ func TestLongDigits(t *testing.T) {
 		for _, digits := range []string{all[:n], strings.Repeat("9", n), "1" + strings.Repeat("0", n-1)} {
 			want, _ := new(big.Int).SetString(digits, 10)
 			var got apd.BigInt
-			if !setCoeff(&got, digits) || got.MathBigInt().Cmp(want) != 0 {
+			if !setCoeff(&got, digits, nil) || got.MathBigInt().Cmp(want) != 0 {
 				t.Errorf("%d digits, %.3s...: another number", n, digits)
 			}
 		}
@@ -26,6 +26,6 @@ func BenchmarkLongDigits(b *testing.B) {
 	digits := strings.Repeat("7", 100_000)
 	for b.Loop() {
 		var c apd.BigInt
-		setCoeff(&c, digits)
+		setCoeff(&c, digits, nil)
 	}
 }

@@ -91,7 +91,7 @@ func (v JSONValue) Text() (s string, ok bool, err error) {
 	case JSONNull:
 		return "", false, nil
 	case JSONString:
-		if s, ok = unquoteJSON(v.raw); !ok {
+		if s, ok = unquoteJSON(v.raw, v.meter); !ok {
 			l := jsonLexer{text: v.raw, decode: true}
 			if err = l.string(); err == nil {
 				err = nulEscape()
@@ -212,7 +212,7 @@ func (v JSONValue) walk() jsonWalk {
 // next returns the next member; the name is decoded, and empty in an array.
 func (w *jsonWalk) next() (name string, v JSONValue, ok bool) {
 	if v, ok = w.skip(); ok && w.object {
-		name, _ = unquoteJSON(w.name)
+		name, _ = unquoteJSON(w.name, w.meter)
 	}
 	return name, v, ok
 }
@@ -250,7 +250,7 @@ func (w *jsonWalk) isNamed(name string) bool {
 	if strings.IndexByte(w.name, '\\') < 0 {
 		return len(w.name) == len(name)+2 && w.name[1:len(w.name)-1] == name
 	}
-	decoded, ok := unquoteJSON(w.name)
+	decoded, ok := unquoteJSON(w.name, w.meter)
 	return ok && decoded == name
 }
 

@@ -1,6 +1,8 @@
 package datum
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -10,15 +12,18 @@ const MaxJSONDepth = 1000
 // CheckJSON reports whether the text is valid JSON, with PostgreSQL's error (22P02).
 func CheckJSON(s string) error { return checkJSON(s, nil) }
 
-func checkJSON(s string, m Meter) error {
-	if err := CheckText(s); err != nil {
+func checkJSON(s string, m Meter) error { return (&jsonLexer{text: s, meter: m}).check() }
+
+// check walks over all of the text.
+func (l *jsonLexer) check() error {
+	err := CheckTextLong(l.text, l.meter)
+	if err != nil {
 		return err
 	}
-	l := jsonLexer{text: s, meter: m}
-	if err := l.value(0); err != nil {
-		return err
+	if err = l.value(0); err == nil {
+		err = l.end()
 	}
-	return l.end()
+	return cmp.Or(Spent(l.meter, len(l.text)), err)
 }
 
 // jsonLexer walks a JSON text.
@@ -47,14 +52,22 @@ func (l *jsonLexer) bad(detail string, args ...any) error {
 }
 
 func (l *jsonLexer) space() {
-	for l.pos < len(l.text) {
-		switch l.text[l.pos] {
-		case ' ', '\t', '\n', '\r':
-			l.pos++
-		default:
-			return
+	if l.pos < len(l.text) && isJSONSpace(l.text[l.pos]) {
+		l.pos += jsonSpace(l.text[l.pos:], l.meter)
+	}
+}
+
+// jsonSpace is the length of the white space at the beginning of s; that of s where the meter refuses.
+func jsonSpace(s string, m Meter) int {
+	for i := range len(s) {
+		if !isJSONSpace(s[i]) {
+			return i
+		}
+		if i%meterBytes == meterBytes-1 && spent(m, meterBytes) {
+			break
 		}
 	}
+	return len(s)
 }
 
 // token finds the extent of the token that begins here, for messages; ok tells

@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -121,21 +122,21 @@ func hex4(s string) (rune, bool) {
 }
 
 // unquoteJSON decodes a string with its quotes. ok is false where no text can
-// hold it.
-func unquoteJSON(s string) (text string, ok bool) {
+// hold it. Where the meter refuses, the text means nothing.
+func unquoteJSON(s string, m Meter) (text string, ok bool) {
 	if len(s) < 2 {
 		return "", false
 	}
 	s = s[1 : len(s)-1]
-	i := 0
-	for i < len(s) && s[i] != '\\' {
-		i++
-	}
-	if i == len(s) {
+	i := strings.IndexByte(s, '\\')
+	if i < 0 {
 		return s, true
 	}
-	b := append(make([]byte, 0, len(s)), s[:i]...)
+	b, pace := append(make([]byte, 0, len(s)), s[:i]...), pace{meter: m}
 	for i < len(s) {
+		if pace.reached(i) != nil {
+			return "", true
+		}
 		if s[i] != '\\' || i+1 >= len(s) {
 			b = append(b, s[i])
 			i++
@@ -189,7 +190,11 @@ func unquoteRune(s string) (r rune, n int) {
 
 // AppendJSONString appends a text as a JSON string, as PostgreSQL writes it.
 func AppendJSONString(dst []byte, s string) []byte {
-	dst = append(dst, '"')
+	return append(appendEscaped(append(dst, '"'), s), '"')
+}
+
+// appendEscaped appends what stands between the quotes of a JSON string.
+func appendEscaped(dst []byte, s string) []byte {
 	for i := range len(s) {
 		switch c := s[i]; c {
 		case '"', '\\':
@@ -212,7 +217,7 @@ func AppendJSONString(dst []byte, s string) []byte {
 			dst = append(dst, c)
 		}
 	}
-	return append(dst, '"')
+	return dst
 }
 
 // QuoteJSON returns a text as a JSON string, as PostgreSQL writes it.

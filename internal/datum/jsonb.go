@@ -2,6 +2,7 @@ package datum
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -16,14 +17,8 @@ func NormalizeJSON(s string) (string, error) { return normalizeJSON(s, nil) }
 
 func normalizeJSON(s string, f *Format) (string, error) {
 	m := f.meter()
-	if err := CheckText(s); err != nil {
-		return "", err
-	}
 	l := jsonLexer{text: s, decode: true, meter: m}
-	if err := l.value(0); err != nil {
-		return "", err
-	}
-	if err := l.end(); err != nil {
+	if err := l.check(); err != nil {
 		return "", err
 	}
 	n := jsonNormalizer{rest: s, format: f, meter: m}
@@ -32,7 +27,8 @@ func normalizeJSON(s string, f *Format) (string, error) {
 		return "", err
 	}
 	n.out = make([]byte, 0, n.room)
-	if err := n.value(); err != nil {
+	err := n.value()
+	if err = cmp.Or(Spent(m, len(s)), err); err != nil {
 		return "", err
 	}
 	if string(n.out) == s {
@@ -58,8 +54,8 @@ type jsonNormalizer struct {
 type jsonMember struct{ start, colon, end int32 }
 
 func (n *jsonNormalizer) space() {
-	for n.rest != "" && isJSONSpace(n.rest[0]) {
-		n.rest = n.rest[1:]
+	if n.rest != "" && isJSONSpace(n.rest[0]) {
+		n.rest = n.rest[jsonSpace(n.rest, n.meter):]
 	}
 }
 
@@ -109,13 +105,7 @@ func (n *jsonNormalizer) value() error {
 		n.rest = n.rest[1:]
 		return n.array()
 	case JSONString:
-		raw := n.scalar()
-		if strings.IndexByte(raw, '\\') < 0 {
-			n.out = append(n.out, raw...)
-			break
-		}
-		text, _ := unquoteJSON(raw)
-		n.out = AppendJSONString(n.out, text)
+		return n.string(n.scalar())
 	case JSONNumber:
 		var ok bool
 		if n.out, ok = appendPlain(n.out, n.scalar()); !ok {
@@ -123,6 +113,34 @@ func (n *jsonNormalizer) value() error {
 		}
 	default:
 		n.out = append(n.out, n.scalar()...)
+	}
+	return nil
+}
+
+// string writes a valid string, which has its quotes, with the escapes that AppendJSONString would use.
+func (n *jsonNormalizer) string(raw string) error {
+	if err := Spent(n.meter, len(raw)); err != nil { // it may have refused before the string's end was found
+		return err
+	}
+	pace := pace{meter: n.meter}
+	for i := 0; i < len(raw); {
+		if err := pace.reached(i); err != nil {
+			return err
+		}
+		if raw[i] != '\\' {
+			plain, _, _ := strings.Cut(raw[i:min(i+meterBytes, len(raw))], `\`)
+			n.out, i = append(n.out, plain...), i+len(plain)
+			continue
+		}
+		switch i += 2; raw[i-1] {
+		case '/':
+			n.out = append(n.out, '/')
+		case 'u':
+			r, size := unquoteRune(raw[i:])
+			n.out, i = appendEscaped(n.out, string(r)), i+size
+		default:
+			n.out = append(n.out, raw[i-2:i]...)
+		}
 	}
 	return nil
 }
@@ -151,8 +169,11 @@ func (n *jsonNormalizer) object() error {
 			n.out = append(n.out, ", "...)
 		}
 		m := jsonMember{start: int32(len(n.out))}
-		name, _ := unquoteJSON(n.scalar())
-		n.out = AppendJSONString(n.out, name)
+		raw := n.scalar()
+		name, _ := unquoteJSON(raw, n.meter)
+		if err := n.string(raw); err != nil {
+			return err
+		}
 		m.colon = int32(len(n.out))
 		n.out = append(n.out, ": "...)
 		n.is(':')
@@ -216,8 +237,8 @@ func compareQuoted(a, b []byte) int {
 		}
 		return bytes.Compare(a, b)
 	}
-	x, _ := unquoteJSON(string(a))
-	y, _ := unquoteJSON(string(b))
+	x, _ := unquoteJSON(string(a), nil)
+	y, _ := unquoteJSON(string(b), nil)
 	return compareNames(x, y)
 }
 
@@ -249,13 +270,13 @@ func compareJSONValues(a, b JSONValue, depth int) int {
 	}
 	switch ka {
 	case JSONString:
-		x, _ := unquoteJSON(a.raw)
-		y, _ := unquoteJSON(b.raw)
+		x, _ := unquoteJSON(a.raw, a.meter)
+		y, _ := unquoteJSON(b.raw, b.meter)
 		return strings.Compare(x, y)
 	case JSONNumber:
 		var x, y apd.Decimal
-		_ = parseDecimal(&x, a.raw)
-		_ = parseDecimal(&y, b.raw)
+		_ = parseDecimal(&x, a.raw, a.meter)
+		_ = parseDecimal(&y, b.raw, b.meter)
 		return compareNumeric(&x, &y)
 	case JSONBool:
 		return strings.Compare(a.raw, b.raw) // f before t
@@ -299,11 +320,11 @@ func hashJSONValue(h uint64, v JSONValue, depth int) uint64 {
 	}
 	switch k {
 	case JSONString:
-		text, _ := unquoteJSON(v.raw)
+		text, _ := unquoteJSON(v.raw, v.meter)
 		return mix(h ^ xxhash.Sum64String(text))
 	case JSONNumber:
 		var d apd.Decimal
-		_ = parseDecimal(&d, v.raw)
+		_ = parseDecimal(&d, v.raw, v.meter)
 		return mix(h ^ xxhash.Sum64(appendNumericKey(nil, &d)))
 	case JSONBool:
 		return mix(h ^ uint64(len(v.raw)))

@@ -196,7 +196,7 @@ func decodeNumericDigits(d *apd.Decimal, b []byte, negative bool) ([]byte, error
 		return nil, malformed("numeric of a key")
 	}
 	var raw apd.Decimal
-	if !setCoeff(&raw.Coeff, string(digits)) {
+	if !setCoeff(&raw.Coeff, string(digits), nil) {
 		return nil, malformed("numeric of a key")
 	}
 	raw.Negative, raw.Exponent = negative, int32(e)-int32(len(digits))

@@ -11,6 +11,9 @@ func (d *Datum) LeastBytes() int64 {
 		return int64(len(d.s))
 	case KindArray, KindRecord:
 		n := int64(2)
+		if s := d.x.summary(); s != nil {
+			return n + s.least + int64(len(d.x.arr.Elems))
+		}
 		for i := range d.x.arr.Elems {
 			n += d.x.arr.Elems[i].LeastBytes() + 1
 		}

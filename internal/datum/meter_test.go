@@ -1,8 +1,11 @@
 package datum
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"slices"
 	"strings"
 	"testing"
@@ -42,7 +45,14 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 		"quoted element": parse(`{"`+many("x")+`"}`, TextArray),
 		"vector":         parse(many("1 "), OIDVector),
 		"json escapes":   parse(`"`+many(`\n`)+`"`, JSON),
-		"binary array":   func(m Meter) error { _, err := ParseBinary(binary, Int8Array, &Format{Meter: m}); return err },
+		"text":           parse(many("aä€"), Text),
+		"binary text":    func(m Meter) error { _, err := ParseBinary([]byte(many("ä")), Text, &Format{Meter: m}); return err },
+		"written word":   write(NewArray(Text, []Datum{NewText(many("x"))}), TextArray, nil),
+		"json string": func(m Meter) error {
+			_, _, err := JSONValue{`"` + many(`\n`) + `"`, m}.Text()
+			return cmp.Or(err, m.Spend(1))
+		},
+		"binary array": func(m Meter) error { _, err := ParseBinary(binary, Int8Array, &Format{Meter: m}); return err },
 		"modifier": func(m Meter) error {
 			_, err := ApplyModLong(NewArray(Name, slices.Repeat([]Datum{NewText("a")}, long/8)), NameArray, false, &Format{Meter: m})
 			return err
@@ -62,6 +72,94 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 			m := &impatient{patience: patience}
 			if err := work(m); !errors.Is(err, context.Canceled) || m.asked > patience+4 {
 				t.Errorf("%s: refused after %d of %d times: %.80v, and %d times", name, patience, all.asked, err, m.asked)
+			}
+		}
+	}
+}
+
+// Each pass over a long JSON text tells the meter, whatever the text is made of.
+func TestPassesOverJSONCanBeEnded(t *testing.T) {
+	const pieces = 12
+	blanks, escapes := strings.Repeat(" ", pieces*meterBytes), strings.Repeat(`\/`, pieces*meterBytes/2)
+	for text, passes := range map[string]int{"[" + blanks + "1]": 3, `"` + escapes + `"`: 4, `{"` + escapes + `": 1}`: 5} {
+		all := &impatient{patience: 1 << 30}
+		if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: all}); err != nil || all.asked < passes*(pieces-1) {
+			t.Errorf("%.8s: the meter was told %d times; error: %.80v", text, all.asked, err)
+		}
+		for patience := range all.asked {
+			if _, err := ParseBinary([]byte("\x01"+text), JSONB, &Format{Meter: &impatient{patience: patience}}); !errors.Is(err, context.Canceled) {
+				t.Errorf("%.8s: refused after %d times: %.80v", text, patience, err)
+			}
+		}
+	}
+}
+
+func TestEscapesOfJSONBAreNormalized(t *testing.T) {
+	const text, want = `"\/\u0041\u000a\u0001\u0022\u005c\\u\ud83d\ude00\u00e4\t\""`, `"/A\n\u0001\"\\\\u😀ä\t\""`
+	if got, err := NormalizeJSON("{" + text + ":" + text + "}"); err != nil || got != "{"+want+": "+want+"}" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+// A character may lie across the border of two pieces; what is no character is found there, too.
+func TestTextIsCheckedInPieces(t *testing.T) {
+	for before := meterBytes - 5; before <= meterBytes; before++ {
+		for _, s := range []string{"😀€ä", "😀\x80", "\xf0\x9f\x98a", "\x80\x80\x80\x80\x80", "ä\x00"} {
+			if got, want := CheckText(strings.Repeat("a", before)+s+"abcdef"), CheckText(s+"abcdef"); fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Errorf("%q behind %d bytes: %v, want %v", s, before, got, want)
+			}
+		}
+	}
+}
+
+func TestByteOffset(t *testing.T) {
+	text := []rune(strings.Repeat("aä€😀bcdefghij", 4))
+	for n := range len(text) + 10 {
+		if offset, missing := byteOffset(string(text), n); offset != len(string(text[:min(n, len(text))])) || missing != max(n-len(text), 0) {
+			t.Errorf("%d characters: offset %d, %d are missing", n, offset, missing)
+		}
+	}
+}
+
+func TestShortTypesRefuseLongTexts(t *testing.T) {
+	for _, typ := range []Type{Int4, Float8, Numeric, Bool, RegClass, Interval, Inet, Int8Array} {
+		text := strings.Repeat("0", maxShortText+1)
+		if typ.IsArray() {
+			text = "{" + text + "}"
+		}
+		if _, err := ParseText(text, typ, nil); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
+			t.Errorf("%s: %.80v", typ, err)
+		}
+	}
+}
+
+// The longest number is read and written in several steps.
+func TestLongNumbersCanBeEnded(t *testing.T) {
+	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
+	read, written := &impatient{patience: 1 << 30}, &impatient{patience: 1 << 30}
+	d, err := ParseText(text, Numeric, &Format{Meter: read})
+	if err != nil || string(AppendTextLong(nil, d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
+		t.Errorf("the meters were told %d and %d times; error: %v", read.asked, written.asked, err)
+	}
+	if _, err := ParseText(text, Numeric, &Format{Meter: &impatient{}}); !errors.Is(err, context.Canceled) {
+		t.Errorf("refused: %.80v", err)
+	}
+}
+
+// The summary of a long array says what a pass over its elements would.
+func TestSummaryOfLongArray(t *testing.T) {
+	for _, elems := range [][]Datum{{NewInt(1), Null}, {NewText("abc"), NewChar("a  ")}, {NewInt(1), NewText("")}} {
+		sizes := func(n int) [3]int64 {
+			d := NewArray(Text, slices.Repeat(elems, n))
+			if d.ElemsAre(elems[0].kind) != (elems[1].IsNull() || elems[1].kind == elems[0].kind) {
+				t.Errorf("%d times %v: wrong kinds", n, elems)
+			}
+			return [3]int64{d.MemoryBytes(), d.LeastBytes(), TupleBytes([]Datum{d})}
+		}
+		one, two := sizes(1), sizes(2)
+		for i, got := range sizes(longArray) {
+			if want := one[i] + (longArray-1)*(two[i]-one[i]); got != want {
+				t.Errorf("%v: size %d is %d, want %d", elems, i, got, want)
 			}
 		}
 	}

@@ -187,8 +187,8 @@ func numericRank(d *apd.Decimal) int {
 	return 1
 }
 
-// appendNumericText writes a numeric with its display scale.
-func appendNumericText(dst []byte, d *apd.Decimal) []byte {
+// appendNumericText writes a numeric with its display scale; see Spent.
+func appendNumericText(dst []byte, d *apd.Decimal, m Meter) []byte {
 	switch {
 	case d.Form == apd.Infinite && d.Negative:
 		return append(dst, "-Infinity"...)
@@ -204,7 +204,7 @@ func appendNumericText(dst []byte, d *apd.Decimal) []byte {
 	if d.Coeff.IsUint64() {
 		dst = strconv.AppendUint(dst, d.Coeff.Uint64(), 10)
 	} else {
-		dst = d.Coeff.Append(dst, 10)
+		dst = appendDigits(dst, &d.Coeff, m)
 	}
 	scale := int(-d.Exponent)
 	for ; scale < 0; scale++ {
@@ -232,7 +232,7 @@ func appendNumericText(dst []byte, d *apd.Decimal) []byte {
 }
 
 // parseDecimal sets d to the number in s, or fails with errSyntax or 22003.
-func parseDecimal(d *apd.Decimal, s string) error {
+func parseDecimal(d *apd.Decimal, s string, m Meter) error {
 	body, negative := s, false
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		body, negative = s[1:], s[0] == '-'
@@ -252,8 +252,11 @@ func parseDecimal(d *apd.Decimal, s string) error {
 		return numericOverflow()
 	}
 	exponent -= int64(point)
-	if !setCoeff(&d.Coeff, digits) {
+	if !setCoeff(&d.Coeff, digits, m) {
 		return numericOverflow()
+	}
+	if err := Spent(m, len(digits)); err != nil {
+		return err
 	}
 	if -exponent > MaxNumericScale || exponent > MaxNumericDigits && d.Coeff.Sign() != 0 {
 		return numericOverflow()
@@ -327,6 +330,9 @@ func scanDecimal(s string) (digits string, point int, exponent int64, ok bool) {
 // appendPlain writes a finite number's text as the numeric that it means would
 // be written, without making one; false if it has too many digits.
 func appendPlain(dst []byte, s string) ([]byte, bool) {
+	if len(s) > maxShortText {
+		return dst, false
+	}
 	body := strings.TrimLeft(s, "-+")
 	digits, point, exponent, ok := scanDecimal(body)
 	if !ok {
@@ -361,8 +367,8 @@ func appendPlain(dst []byte, s string) ([]byte, bool) {
 	return dst, true
 }
 
-// setCoeff sets c to a string of digits; false if there are too many.
-func setCoeff(c *apd.BigInt, digits string) bool {
+// setCoeff sets c to a string of digits; false if there are too many. See Spent.
+func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
 	for len(digits) > 1 && digits[0] == '0' {
 		digits = digits[1:]
 	}
@@ -382,9 +388,28 @@ func setCoeff(c *apd.BigInt, digits string) bool {
 		return ok
 	}
 	var x big.Int
-	setDigits(&x, digits)
+	setDigits(&x, digits, m)
 	c.SetMathBigInt(&x)
 	return true
+}
+
+// manyDigits take about a millisecond to read or write.
+const manyDigits = 32 << 10
+
+// appendDigits appends the digits of c, many of them half by half; see Spent.
+func appendDigits(dst []byte, c *apd.BigInt, m Meter) []byte {
+	half := c.BitLen() * 3 / 20
+	if m == nil || half < manyDigits {
+		return c.Append(dst, 10)
+	}
+	var high, low apd.BigInt
+	high.QuoRem(c, pow10(int64(half)), &low)
+	_ = m.Spend(meterBytes)
+	if dst = high.Append(dst, 10); spent(m, meterBytes) {
+		return dst
+	}
+	digits := low.Append(nil, 10)
+	return append(append(dst, strings.Repeat("0", half-len(digits))...), digits...)
 }
 
 // chunkDigits are as many as package big reads as fast as anybody: what it takes grows with their square.
@@ -392,7 +417,7 @@ const chunkDigits = 1 << 10
 
 // setDigits sets x to a string of digits, and returns the last power of ten that it has needed: 10^chunkDigits, or the
 // square of a square of it. The front is multiplied by that, and the rest, which is as long as the power says, added.
-func setDigits(x *big.Int, digits string) (power *big.Int) {
+func setDigits(x *big.Int, digits string, m Meter) (power *big.Int) {
 	if len(digits) <= chunkDigits {
 		x.SetString(digits, 10)
 		return nil
@@ -403,12 +428,15 @@ func setDigits(x *big.Int, digits string) (power *big.Int) {
 	}
 	cut := len(digits) - rest
 	low := new(big.Int)
-	if power = setDigits(low, digits[cut:]); power == nil {
+	if power = setDigits(low, digits[cut:], m); power == nil {
 		power = new(big.Int).Exp(big.NewInt(10), big.NewInt(chunkDigits), nil)
 	} else {
 		power = new(big.Int).Mul(power, power)
 	}
-	setDigits(x, digits[:cut])
+	if len(digits) > manyDigits && spent(m, meterBytes) {
+		return power
+	}
+	setDigits(x, digits[:cut], m)
 	x.Add(x.Mul(x, power), low)
 	return power
 }

@@ -180,7 +180,7 @@ func randomJSON(r *rand.Rand, depth int) string {
 		case 2:
 			return "false"
 		case 3, 4:
-			return string(appendNumericText(nil, apd.New(int64(r.IntN(50)-25)*10, -int32(r.IntN(3)))))
+			return string(appendNumericText(nil, apd.New(int64(r.IntN(50)-25)*10, -int32(r.IntN(3))), nil))
 		case 5:
 			return QuoteJSON(randomText(r))
 		case 6:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/cockroachdb/apd/v3"
 )
@@ -185,8 +186,15 @@ func appendArrayPayload(dst []byte, a *Array) []byte {
 		dst = binary.AppendUvarint(dst, uint64(dim.Len))
 		dst = binary.AppendVarint(dst, int64(dim.Lower))
 	}
-	for _, e := range a.Elems {
-		dst = AppendDatum(dst, e)
+	for i := range a.Elems {
+		if cap(dst)-len(dst) < 16 { // append would copy a long array five times
+			dst = slices.Grow(dst, (len(a.Elems)-i)*min(4+len(a.Elems[i].s), 16))
+		}
+		if e := &a.Elems[i]; e.kind == KindInt {
+			dst = appendInt(dst, e.n)
+		} else {
+			dst = AppendDatum(dst, *e)
+		}
 	}
 	return dst
 }
@@ -216,6 +224,9 @@ func TupleBytes(values []Datum) (n int64) {
 func (d *Datum) extraEncoded() int64 {
 	if d.kind == KindRecord {
 		return d.m
+	}
+	if s := d.x.summary(); s != nil {
+		return int64(len(d.x.arr.Elems)) + s.tuple
 	}
 	return int64(d.x.dec.Coeff.BitLen()/8+len(d.x.arr.Elems)) + TupleBytes(d.x.arr.Elems)
 }

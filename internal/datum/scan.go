@@ -55,11 +55,35 @@ func equalFold(s, lower string) bool {
 }
 
 // CheckText fails with 22021 if the text is not valid UTF-8 or holds a NUL.
-func CheckText(s string) error {
-	if utf8.ValidString(s) && strings.IndexByte(s, 0) < 0 {
-		return nil
+func CheckText(s string) error { return CheckTextLong(s, nil) }
+
+// CheckTextLong is CheckText for what may be long. It fails also where the meter, which may be nil, refuses.
+func CheckTextLong(s string, m Meter) error {
+	for {
+		piece := firstPiece(s)
+		if !utf8.ValidString(piece) || strings.IndexByte(piece, 0) >= 0 {
+			return badEncoding(s)
+		}
+		if s = s[len(piece):]; s == "" {
+			return nil
+		}
+		if err := Spent(m, len(piece)); err != nil {
+			return err
+		}
 	}
-	return badEncoding(s)
+}
+
+// firstPiece is the beginning of a text, of meterBytes at most, up to the border of a character.
+func firstPiece(s string) string {
+	if len(s) <= meterBytes {
+		return s
+	}
+	for n := meterBytes; n > meterBytes-utf8.UTFMax; n-- {
+		if utf8.RuneStart(s[n]) {
+			return s[:n]
+		}
+	}
+	return s[:meterBytes] // what follows belongs to no character
 }
 
 // badEncoding names the first wrong byte sequence as PostgreSQL does: as many

@@ -16,6 +16,9 @@ func (d *Datum) MemoryBytes() int64 {
 		return SlotBytes + d.m
 	}
 	n := SlotBytes + d.x.bytes()
+	if s := d.x.summary(); s != nil {
+		return n + s.memory
+	}
 	for i := range d.x.arr.Elems {
 		n += d.x.arr.Elems[i].MemoryBytes()
 	}
@@ -28,4 +31,52 @@ func (x *extra) bytes() int64 {
 		return 0
 	}
 	return extraBytes + int64(x.dec.Coeff.BitLen()/8)
+}
+
+// summary is what is asked of all elements of a long array again and again: of a parameter, for each row.
+type summary struct {
+	memory, least, tuple int64  // the sums of MemoryBytes, LeastBytes and TupleBytes
+	kinds                uint64 // a bit for each Kind
+}
+
+// longArray is the length from which on an array keeps its summary.
+const longArray = 1024
+
+// summary is nil where the array is short.
+func (x *extra) summary() *summary {
+	if len(x.arr.Elems) < longArray {
+		return nil
+	}
+	return x.summarize()
+}
+
+func (x *extra) summarize() *summary {
+	if s := x.sum.Load(); s != nil {
+		return s
+	}
+	var s summary
+	for i := range x.arr.Elems {
+		e := &x.arr.Elems[i]
+		s.kinds |= 1 << e.kind
+		if e.x == nil && e.kind < KindText { // most long arrays are of numbers
+			s.memory, s.least = s.memory+SlotBytes, s.least+1
+			continue
+		}
+		s.memory, s.least, s.tuple = s.memory+e.MemoryBytes(), s.least+e.LeastBytes(), s.tuple+TupleBytes(x.arr.Elems[i:i+1])
+	}
+	x.sum.Store(&s)
+	return &s
+}
+
+// ElemsAre reports whether all elements of an array that are not NULL are of a kind.
+func (d Datum) ElemsAre(kind Kind) bool {
+	if s := d.x.summary(); s != nil {
+		return s.kinds&^(1<<kind|1<<KindNull) == 0
+	}
+	for i := range d.x.arr.Elems {
+		if k := d.x.arr.Elems[i].kind; k != kind && k != KindNull {
+			return false
+		}
+	}
+	return true
 }

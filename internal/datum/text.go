@@ -1,7 +1,10 @@
 package datum
 
 import (
+	"encoding/binary"
 	"math"
+	"math/bits"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -47,7 +50,7 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 		return appendFloat(dst, d.Float(), t.OID == Float4.OID, f)
 	case KindNumeric:
 		var buf apd.Decimal
-		return appendNumericText(dst, d.decimal(&buf))
+		return appendNumericText(dst, d.decimal(&buf), m)
 	case KindText:
 		return appendChars(dst, &d, t)
 	case KindJSON, KindJSONB, KindEnum, KindCIText:
@@ -95,8 +98,10 @@ func appendChars(dst []byte, d *Datum, t Type) []byte {
 	if t.OID != Char.OID {
 		return dst
 	}
-	for n := d.Filled(t).n; n > 0; n-- {
-		dst = append(dst, ' ')
+	const blanks = "                                                                "
+	n := int(d.Filled(t).n)
+	for dst = slices.Grow(dst, n); n > 0; n -= len(blanks) {
+		dst = append(dst, blanks[:min(n, len(blanks))]...)
 	}
 	return dst
 }
@@ -109,7 +114,7 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 	d, err := parseText(s, t, f)
 	if err != nil {
 		// A message must not quote what is no text.
-		if bad := CheckText(s); bad != nil {
+		if bad := CheckTextLong(s, f.meter()); bad != nil {
 			return Datum{}, bad
 		}
 		if err == errSyntax {
@@ -123,7 +128,24 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 	return d, nil
 }
 
+// maxShortText bounds the text of a number, a time, a name in the catalog and their like, which is read in one step. The
+// longest numeric fits.
+const maxShortText = 160 << 10
+
+// mayBeLong reports whether values of the type have any length.
+func (t Type) mayBeLong() bool {
+	switch t.Kind() {
+	case KindText, KindCIText, KindJSON, KindJSONB, KindArray, KindRecord, KindNull:
+		return true
+	}
+	return t.OID == Bytea.OID || t.IsBits()
+}
+
 func parseText(s string, t Type, f *Format) (Datum, error) {
+	if len(s) > maxShortText && !t.mayBeLong() {
+		return Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "input is too long for type %s", t.WithMod(-1)).
+			WithDetail("It may have %d bytes.", maxShortText)
+	}
 	switch t.OID {
 	case Bool.OID:
 		return parseBool(s)
@@ -142,7 +164,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	case XID.OID, CID.OID:
 		return parseXID(s), nil
 	case QuotedChar.OID:
-		return parseQuotedChar(s), CheckText(s)
+		return parseQuotedChar(s), CheckTextLong(s, f.meter())
 	case Int2Vector.OID, OIDVector.OID:
 		return parseVector(s, t, f)
 	case NodeTree.OID, ACLItem.OID:
@@ -152,21 +174,21 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 		return NewFloat(v), err
 	case Numeric.OID:
 		x := &extra{}
-		if err := parseDecimal(&x.dec, trimSpace(s)); err != nil {
+		if err := parseDecimal(&x.dec, trimSpace(s), f.meter()); err != nil {
 			return Datum{}, err
 		}
 		d := numericOf(x)
 		return d, f.reserve(d.x.bytes())
 	case Text.OID, Varchar.OID, Char.OID, Name.OID, Unknown.OID, Void.OID:
-		return NewText(s), CheckText(s)
+		return NewText(s), CheckTextLong(s, f.meter())
 	case CIText.OID:
-		return NewCIText(s), CheckText(s)
+		return NewCIText(s), CheckTextLong(s, f.meter())
 	case JSONPath.OID:
 		p, err := jsonpath.Parse(s)
 		if err != nil {
 			return Datum{}, err
 		}
-		return NewText(p.String()), CheckText(s)
+		return NewText(p.String()), CheckTextLong(s, f.meter())
 	case Bytea.OID:
 		return parseBytea(s, f.meter())
 	case UUID.OID:
@@ -266,7 +288,7 @@ func fitText(d Datum, t Type, explicit bool) (Datum, error) {
 		return NewText(d.s[:n]), nil
 	}
 	if n, ok := t.MaxLen(); ok && len(d.s) > n {
-		cut := byteOffset(d.s, n)
+		cut, _ := byteOffset(d.s, n)
 		if !explicit && strings.Trim(d.s[cut:], " ") != "" {
 			return Datum{}, pgerror.New(pgerror.StringDataRightTruncation, "value too long for type %s", t)
 		}
@@ -283,15 +305,22 @@ func fitText(d Datum, t Type, explicit bool) (Datum, error) {
 	return NewChar(d.s), nil
 }
 
-// byteOffset is where the character after the first n ones begins.
-func byteOffset(s string, n int) int {
-	for i := range s {
-		if n == 0 {
-			return i
-		}
-		n--
+// byteOffset is where the character after the first n ones begins; missing is how many fewer the text has.
+func byteOffset(s string, n int) (offset, missing int) {
+	i := 0
+	for ; n >= 8 && i+8 <= len(s); i += 8 { // bytes that are not 10xxxxxx begin characters
+		w := binary.LittleEndian.Uint64([]byte(s[i : i+8]))
+		n -= 8 - bits.OnesCount64(w&^(w<<1)&0x8080808080808080)
 	}
-	return len(s)
+	for ; i < len(s); i++ {
+		if utf8.RuneStart(s[i]) {
+			if n == 0 {
+				break
+			}
+			n--
+		}
+	}
+	return i, n
 }
 
 func fitArray(d Datum, t Type, explicit bool, m Meter) (Datum, error) {

@@ -32,7 +32,7 @@ func appendBytea(dst []byte, s string, f *Format, m Meter) []byte {
 }
 
 func parseBytea(s string, m Meter) (Datum, error) {
-	if err := CheckText(s); err != nil {
+	if err := CheckTextLong(s, m); err != nil {
 		return Datum{}, err
 	}
 	if strings.HasPrefix(s, `\x`) {

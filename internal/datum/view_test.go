@@ -168,7 +168,7 @@ func TestModifiers(t *testing.T) {
 }
 
 func TestNumericHelpers(t *testing.T) {
-	show := func(d *apd.Decimal) string { return string(appendNumericText(nil, d)) }
+	show := func(d *apd.Decimal) string { return string(appendNumericText(nil, d, nil)) }
 	for _, c := range []struct{ got, want string }{
 		{show(RoundNumeric(apd.New(12345, -2), 1)), "123.5"}, {show(RoundNumeric(apd.New(12355, -2), -1)), "120"},
 		{show(RoundNumeric(apd.New(15, 0), -1)), "20"}, {show(RoundNumeric(apd.New(-25, -1), 0)), "-3"},
