@@ -75,7 +75,7 @@ func (t *Table) Seize(r *Request) {
 	for o, ids := range lost {
 		t.tickets++
 		o.number = t.tickets
-		o.lose(ids)
+		o.lose(ids, len(o.objects))
 	}
 	t.noteDrained()
 	t.grant(r)

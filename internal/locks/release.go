@@ -1,6 +1,7 @@
 package locks
 
 import (
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -65,45 +66,52 @@ func (t *Table) drop(o *owner, ids []object.ID) {
 	}
 }
 
-// lose takes objects out of the owner's list. Mostly they are the newest.
-func (o *owner) lose(ids []object.ID) {
+// lose takes objects out of the owner's list. Mostly they are the last ones before end. It returns where the first was.
+func (o *owner) lose(ids []object.ID, end int) (first int) {
 	gone := make(map[object.ID]bool, len(ids))
 	for _, id := range ids {
 		gone[id] = true
 	}
-	first := len(o.objects)
-	for left := len(gone); first > 0 && left > 0; first-- {
+	end = min(end, len(o.objects))
+	left := len(gone)
+	for first = end; first > 0 && left > 0; first-- {
 		if gone[o.objects[first-1]] {
 			left--
 		}
 	}
-	rest := slices.DeleteFunc(o.objects[first:], func(id object.ID) bool { return gone[id] })
-	o.objects = o.objects[:first+len(rest)]
+	if left > 0 {
+		end = len(o.objects)
+	}
+	rest := slices.DeleteFunc(o.objects[first:end], func(id object.ID) bool { return gone[id] })
+	o.objects = slices.Delete(o.objects, first+len(rest), end)
+	return first
 }
 
 // ReleaseObjects gives up some objects that a transaction has locked.
 func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
+	end := math.MaxInt // a piece is looked for before the last one, so that the list is searched once
 	for len(ids) > pieceObjects {
 		first := len(ids) - pieceObjects
-		t.releaseObjects(id, ids[first:])
+		end = t.releaseObjects(id, ids[first:], end)
 		ids = ids[:first]
 	}
-	t.releaseObjects(id, ids)
+	t.releaseObjects(id, ids, end)
 }
 
-func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID) {
+func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID, end int) (first int) {
 	defer t.queue(len(ids))()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.owners[id]
 	if o == nil {
-		return
+		return 0
 	}
-	o.lose(ids)
+	first = o.lose(ids, end)
 	t.drop(o, ids)
 	t.forget(o)
 	t.noteDrained()
 	t.wake(ids, false)
+	return first
 }
 
 // Abandon is Release of a transaction whose session seems to be gone; false where it is

@@ -2,6 +2,7 @@ package locks
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -71,5 +72,29 @@ func TestManyObjectsAreFreeAtOnce(t *testing.T) {
 		table.mu.Lock()
 		left = len(table.tables)
 		table.mu.Unlock()
+	}
+}
+
+// Objects are given up in any order, and others may have been locked since.
+func TestObjectsAreGivenUpInAnyOrder(t *testing.T) {
+	const n = 4 * pieceObjects
+	all := make([]int, n)
+	var ids, kept []object.ID
+	for i := range all {
+		if all[i] = i; i%3 == 0 || i > n-100 {
+			kept = append(kept, id(i))
+		} else {
+			ids = append(ids, id(i))
+		}
+	}
+	backward := slices.Clone(ids)
+	slices.Reverse(backward)
+	for _, gone := range [][]object.ID{ids, backward, slices.Concat(ids[700:], ids[:700])} {
+		var table Table
+		ask(&table, want(1, command.ForShare, all...))
+		table.ReleaseObjects(tx(1), gone)
+		if got := table.owners[tx(1)].objects; !slices.Equal(got, kept) {
+			t.Errorf("%d objects are held, want %d", len(got), len(kept))
+		}
 	}
 }
