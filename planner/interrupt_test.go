@@ -49,6 +49,9 @@ func TestLongListsCanBeInterrupted(t *testing.T) {
 		"rows":       "SELECT (1, 2) IN (" + numbered(items, "(#, #)", ",") + ")",
 		"values":     "VALUES (1), " + numbered(items, "('#')", ","),
 		"array":      "SELECT '{" + numbered(items, "#.5e30", ",") + "}'::numeric[] IS NULL",
+		"elements":   "SELECT ARRAY[" + numbered(items, "'#'", ",") + "]::int[] IS NULL",
+		"coalesce":   "SELECT coalesce(n, " + numbered(items, "'#'", ",") + ") FROM t",
+		"columns":    "SELECT 1 FROM t, t u WHERE t.n = u.n AND greatest(" + numbered(items, "u.n", ",") + ") > 0",
 		"case":       "SELECT CASE n " + numbered(items, "WHEN # THEN 1", " ") + " END FROM t",
 		"bounds":     "SELECT 1 FROM t WHERE (" + numbered(items/32, "id = #", " OR ") + ") AND " + numbered(20, "id > #", " AND "),
 		"join":       "SELECT 1 FROM t, t u WHERE " + numbered(items/4, "t.n + # = u.n", " AND "),
@@ -100,6 +103,8 @@ func TestListsHaveBounds(t *testing.T) {
 		"SELECT DISTINCT ON (" + numbered(1665, "n", ",") + ") n FROM t":                                    pgerror.TooManyColumns,
 		"SELECT array_agg(n ORDER BY " + numbered(1665, "n", ",") + ") FROM t":                              pgerror.TooManyColumns,
 		"ALTER TABLE t ADD g int GENERATED ALWAYS AS (greatest(" + numbered(20_000, "n", ",") + ")) STORED": pgerror.ProgramLimitExceeded,
+		"SELECT greatest(" + numbered(5001, "sum(n + #)", ",") + ") FROM t":                                 pgerror.ProgramLimitExceeded,
+		"SELECT greatest(" + numbered(5001, "sum(n + #) OVER ()", ",") + ") FROM t":                         pgerror.ProgramLimitExceeded,
 		"SELECT n FROM t WINDOW " + numbered(1001, "w# AS ()", ","):                                         pgerror.ProgramLimitExceeded,
 		"SELECT greatest(" + numbered(1001, "sum(n) OVER (ORDER BY n + #)", ",") + ") FROM t":               pgerror.ProgramLimitExceeded,
 	} {

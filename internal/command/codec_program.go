@@ -62,7 +62,7 @@ func EncodeProgramWithin(ctx context.Context, p *Program) (dst []byte) {
 		if ctx.Err() != nil {
 			return dst
 		}
-		dst = appendString(append(dst, partAggregate), expr.AppendAggregate(nil, a))
+		dst = appendString(append(dst, partAggregate), expr.AppendAggregate(ctx, nil, a))
 	}
 	for _, o := range p.OrderBy {
 		dst = appendUint(append(dst, partOrderBy), uint64(o.Column))

@@ -242,20 +242,20 @@ func (a *Aggregate) WithExprs(list []Expr) *Aggregate {
 	return &b
 }
 
-// AppendAggregate appends the encoding of an aggregate.
-func AppendAggregate(dst []byte, a *Aggregate) []byte {
+// AppendAggregate appends the encoding of an aggregate. Where ctx has ended, what it returns means nothing.
+func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 	dst = binary.AppendUvarint(dst, uint64(a.Fn.ID))
 	dst = appendBool(appendType(dst, a.Typ), a.Distinct)
 	dst = binary.AppendUvarint(dst, uint64(len(a.Args)))
 	for _, e := range a.Args {
-		dst = Append(dst, e)
+		dst = AppendWithin(ctx, dst, e)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(a.OrderBy)))
 	for _, o := range a.OrderBy {
 		dst = appendBool(appendBool(dst, o.Descending), o.NullsFirst)
-		dst = Append(dst, o.Expr)
+		dst = AppendWithin(ctx, dst, o.Expr)
 	}
-	return Append(dst, a.Filter)
+	return AppendWithin(ctx, dst, a.Filter)
 }
 
 // DecodeAggregate is the inverse of AppendAggregate; it returns what follows.

@@ -84,7 +84,7 @@ func TestAggregatesAsPostgreSQL(t *testing.T) {
 		got := ""
 		if err != nil {
 			got = errorText(err)
-		} else if b, rest, derr := DecodeAggregate(t.Context(), AppendAggregate(nil, a)); derr != nil || len(rest) > 0 {
+		} else if b, rest, derr := DecodeAggregate(t.Context(), AppendAggregate(t.Context(), nil, a)); derr != nil || len(rest) > 0 {
 			t.Errorf("%s: decoding: %v", call, derr)
 		} else {
 			got = aggregateAll(b, values)

@@ -54,7 +54,10 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 		return NewNot(e)
 	}
 	types := append(make([]datum.Type, 0, 1+len(list)), left.Type())
-	for _, e := range list {
+	for i, e := range list {
+		if err := lookAt(ctx, i); err != nil {
+			return nil, err
+		}
 		types = append(types, e.Type())
 	}
 	if t, ok := commonType(types); ok {
@@ -81,7 +84,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 			return nil, err
 		}
 	}
-	e, err := NewOr(terms...)
+	e, err := NewOrWithin(ctx, terms)
 	if err != nil || !not {
 		return e, err
 	}
@@ -114,19 +117,19 @@ func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not 
 		}
 	}
 	all[0] = args[0]
-	return makeIn(fn, all, not)
+	return makeIn(ctx, fn, all, not)
 }
 
 // makeIn keeps all, which is the left side and the list.
-func makeIn(eq *Overload, all []Expr, not bool) (Expr, error) {
+func makeIn(stop Interrupter, eq *Overload, all []Expr, not bool) (Expr, error) {
 	left, list := all[0], all[1:]
-	e := &In{Left: left, List: list, Eq: eq, Not: not, all: all, set: newConstSet(left.Type(), list)}
+	e := &In{Left: left, List: list, Eq: eq, Not: not, all: all, set: newConstSet(stop, left.Type(), list)}
 	right := left.Type()
 	if len(list) > 0 {
 		right = list[0].Type()
 	}
 	e.eq = pairCall(eq, left.Type(), right)
-	d, err := below(e.children()...)
+	d, err := belowList(stop, all)
 	e.ext = d
 	return e, err
 }
@@ -181,30 +184,32 @@ func makeAnyAll(fn *Overload, op string, left, array Expr, all bool) (Expr, erro
 
 // NewArray makes ARRAY[...]. Without elements it is of unknown type, which a
 // cast must decide.
-func NewArray(elems ...Expr) (Expr, error) {
+func NewArray(stop Interrupter, elems ...Expr) (Expr, error) {
 	if len(elems) == 0 {
 		return &ArrayExpr{Typ: datum.Unknown, ext: leafExtent}, nil
 	}
 	list := append([]Expr(nil), elems...)
-	t, err := unify(list, "ARRAY")
+	t, err := unify(stop, list, "ARRAY")
 	if err != nil {
 		return nil, err
 	}
 	if t.IsArray() { // ARRAY[ARRAY[...], ...] has one dimension more
-		return makeArray(list, base(t))
+		return makeArray(stop, list, base(t))
 	}
 	at, ok := t.Array()
 	if !ok {
 		return nil, pgerror.New(pgerror.UndefinedObject, "could not find array type for data type %s", t)
 	}
-	return makeArray(list, at)
+	return makeArray(stop, list, at)
 }
 
 // NewArrayOf makes ARRAY[...] of an array type. All elements are of the type of its elements, or arrays of its own.
-func NewArrayOf(t datum.Type, elems ...Expr) (Expr, error) { return makeArray(elems, t.WithMod(-1)) }
+func NewArrayOf(stop Interrupter, t datum.Type, elems ...Expr) (Expr, error) {
+	return makeArray(stop, elems, t.WithMod(-1))
+}
 
-func makeArray(elems []Expr, t datum.Type) (Expr, error) {
-	d, err := below(elems...)
+func makeArray(stop Interrupter, elems []Expr, t datum.Type) (Expr, error) {
+	d, err := belowList(stop, elems)
 	if err != nil {
 		return nil, err
 	}
@@ -242,8 +247,11 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 	}
 	env.untilLook -= int64(len(e.List))
 	null := l.IsNull()
-	for _, x := range e.List {
+	for i, x := range e.List {
 		r, err := x.Eval(env)
+		if err == nil {
+			err = env.interruptedAt(i)
+		}
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -392,8 +400,8 @@ func (e *In) extent() extent        { return e.ext }
 func (e *AnyAll) extent() extent    { return e.ext }
 func (e *ArrayExpr) extent() extent { return e.ext }
 
-func (e *In) with(c []Expr) (Expr, error) { return makeIn(e.Eq, c, e.Not) }
-func (e *AnyAll) with(c []Expr) (Expr, error) {
+func (e *In) with(stop Interrupter, c []Expr) (Expr, error) { return makeIn(stop, e.Eq, c, e.Not) }
+func (e *AnyAll) with(_ Interrupter, c []Expr) (Expr, error) {
 	return makeAnyAll(e.Fn, e.Op, c[0], c[1], e.All)
 }
-func (e *ArrayExpr) with(c []Expr) (Expr, error) { return makeArray(c, e.Typ) }
+func (e *ArrayExpr) with(stop Interrupter, c []Expr) (Expr, error) { return makeArray(stop, c, e.Typ) }

@@ -24,7 +24,7 @@ func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
 			return nil, err
 		}
 	}
-	path, err := NewArray(list...)
+	path, err := NewArray(nil, list...)
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
 			return nil, err
 		}
 	}
-	list, err := NewArray(bounds...)
+	list, err := NewArray(nil, bounds...)
 	if err != nil {
 		return nil, err
 	}

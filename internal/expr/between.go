@@ -126,7 +126,7 @@ func (s *side) holds(env *Env, x, low, high *operand) (datum.Datum, error) {
 
 func (e *Between) children() []Expr { return []Expr{e.Arg, e.Low, e.High} }
 func (e *Between) extent() extent   { return e.ext }
-func (e *Between) with(c []Expr) (Expr, error) {
+func (e *Between) with(_ Interrupter, c []Expr) (Expr, error) {
 	return makeBetween(c[0], c[1], c[2], e.Not, e.Symmetric)
 }
 

@@ -142,7 +142,7 @@ func TestBounded(t *testing.T) {
 		{must(NewRowIn(context.Background(), []Expr{n, long}, [][]Expr{{one, long}}, false)), false},
 		{long, true},
 		{must(NewOperator("+", long, one)), false},
-		{must(NewOperator("*", must(NewCoalesce(long, money)), money)), false},
+		{must(NewOperator("*", must(NewCoalesce(nil, long, money)), money)), false},
 		{must(NewOperator("||", text, text)), false},
 		{must(NewOperator("~~", text, text)), false},
 		{must(NewOperator("~", text, text)), false},

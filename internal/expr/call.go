@@ -315,6 +315,6 @@ func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
 
 func (c *Call) children() []Expr { return c.Args }
 func (c *Call) extent() extent   { return c.ext }
-func (c *Call) with(args []Expr) (Expr, error) {
+func (c *Call) with(_ Interrupter, args []Expr) (Expr, error) {
 	return newCall(c.Fn, args, c.Typ, c.Op)
 }

@@ -153,7 +153,7 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 
 func (e *Cast) children() []Expr { return []Expr{e.Arg} }
 func (e *Cast) extent() extent   { return e.ext }
-func (e *Cast) with(c []Expr) (Expr, error) {
+func (e *Cast) with(_ Interrupter, c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }
 
@@ -221,9 +221,12 @@ func common(types []datum.Type) (t, a, b datum.Type) {
 }
 
 // unify brings expressions to their common type, in place.
-func unify(list []Expr, context string) (datum.Type, error) {
+func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 	types := make([]datum.Type, len(list))
 	for i, e := range list {
+		if err := lookAt(stop, i); err != nil {
+			return datum.Unknown, err
+		}
 		types[i] = e.Type()
 	}
 	t, err := CommonType(types, context)
@@ -231,6 +234,9 @@ func unify(list []Expr, context string) (datum.Type, error) {
 		return t, err
 	}
 	for i, e := range list {
+		if err := lookAt(stop, i); err != nil {
+			return t, err
+		}
 		if !CanCoerce(e.Type(), t, Implicit) {
 			return t, pgerror.New(pgerror.CannotCoerce, "%s could not convert type %s to %s",
 				context, typeName(e.Type()), typeName(t))

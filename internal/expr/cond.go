@@ -86,17 +86,17 @@ func NewCaseWithin(ctx context.Context, operand Expr, whens []When, otherwise Ex
 		list[i] = w
 		results = append(results, w.Then)
 	}
-	t, err := unify(results, "CASE")
+	t, err := unify(ctx, results, "CASE")
 	if err != nil {
 		return nil, err
 	}
 	for i := range list {
 		list[i].Then = results[i+1]
 	}
-	return makeCase(operand, list, results[0], t)
+	return makeCase(ctx, operand, list, results[0], t)
 }
 
-func makeCase(operand Expr, whens []When, otherwise Expr, t datum.Type) (Expr, error) {
+func makeCase(stop Interrupter, operand Expr, whens []When, otherwise Expr, t datum.Type) (Expr, error) {
 	all := make([]Expr, 0, 2*len(whens)+2)
 	if operand != nil {
 		all = append(all, operand)
@@ -105,19 +105,19 @@ func makeCase(operand Expr, whens []When, otherwise Expr, t datum.Type) (Expr, e
 		all = append(all, w.Cond, w.Then)
 	}
 	e := &Case{Operand: operand, Whens: whens, Else: otherwise, Typ: t, all: append(all, otherwise)}
-	d, err := below(e.all...)
+	d, err := belowList(stop, e.all)
 	e.ext = d
 	return e, err
 }
 
 // NewCoalesce makes a COALESCE.
-func NewCoalesce(args ...Expr) (Expr, error) {
+func NewCoalesce(stop Interrupter, args ...Expr) (Expr, error) {
 	list := append([]Expr(nil), args...)
-	t, err := unify(list, "COALESCE")
+	t, err := unify(stop, list, "COALESCE")
 	if err != nil {
 		return nil, err
 	}
-	d, err := below(list...)
+	d, err := belowList(stop, list)
 	if err != nil {
 		return nil, err
 	}
@@ -142,20 +142,20 @@ func makeNullIf(eq *Overload, l, r Expr) (Expr, error) {
 }
 
 // NewMinMax makes a GREATEST or a LEAST.
-func NewMinMax(greatest bool, args ...Expr) (Expr, error) {
+func NewMinMax(stop Interrupter, greatest bool, args ...Expr) (Expr, error) {
 	name := "LEAST"
 	if greatest {
 		name = "GREATEST"
 	}
 	list := append([]Expr(nil), args...)
-	t, err := unify(list, name)
+	t, err := unify(stop, list, name)
 	if err != nil {
 		return nil, err
 	}
 	if err := orderable(t); err != nil {
 		return nil, err
 	}
-	d, err := below(list...)
+	d, err := belowList(stop, list)
 	if err != nil {
 		return nil, err
 	}
@@ -206,6 +206,9 @@ func (e *Case) Eval(env *Env) (datum.Datum, error) {
 func (e *Case) choose(env *Env) (Expr, error) {
 	for i := range e.Whens {
 		c, err := e.Whens[i].Cond.Eval(env)
+		if err == nil {
+			err = env.interruptedAt(i)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -229,7 +232,10 @@ func (e *Coalesce) Eval(env *Env) (datum.Datum, error) {
 	if err := env.spendOn(&e.ext); err != nil {
 		return datum.Datum{}, err
 	}
-	for _, a := range e.Args {
+	for i, a := range e.Args {
+		if err := env.interruptedAt(i); err != nil {
+			return datum.Datum{}, err
+		}
 		if v, err := a.Eval(env); err != nil || !v.IsNull() {
 			return v, err
 		}
@@ -260,8 +266,11 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	var best datum.Datum
-	for _, a := range e.Args {
+	for i, a := range e.Args {
 		v, err := a.Eval(env)
+		if err == nil {
+			err = env.interruptedAt(i)
+		}
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -291,7 +300,7 @@ func (e *Coalesce) extent() extent { return e.ext }
 func (e *NullIf) extent() extent   { return e.ext }
 func (e *MinMax) extent() extent   { return e.ext }
 
-func (e *Case) with(c []Expr) (Expr, error) {
+func (e *Case) with(stop Interrupter, c []Expr) (Expr, error) {
 	var operand Expr
 	if e.Operand != nil {
 		operand, c = c[0], c[1:]
@@ -300,15 +309,15 @@ func (e *Case) with(c []Expr) (Expr, error) {
 	for i := range whens {
 		whens[i] = When{Cond: c[2*i], Then: c[2*i+1]}
 	}
-	return makeCase(operand, whens, c[len(c)-1], e.Typ)
+	return makeCase(stop, operand, whens, c[len(c)-1], e.Typ)
 }
-func (e *CaseTest) with([]Expr) (Expr, error) { return e, nil }
-func (e *Coalesce) with(c []Expr) (Expr, error) {
-	d, err := below(c...)
+func (e *CaseTest) with(Interrupter, []Expr) (Expr, error) { return e, nil }
+func (e *Coalesce) with(stop Interrupter, c []Expr) (Expr, error) {
+	d, err := belowList(stop, c)
 	return &Coalesce{Args: c, Typ: e.Typ, ext: d}, err
 }
-func (e *NullIf) with(c []Expr) (Expr, error) { return makeNullIf(e.Eq, c[0], c[1]) }
-func (e *MinMax) with(c []Expr) (Expr, error) {
-	d, err := below(c...)
+func (e *NullIf) with(_ Interrupter, c []Expr) (Expr, error) { return makeNullIf(e.Eq, c[0], c[1]) }
+func (e *MinMax) with(stop Interrupter, c []Expr) (Expr, error) {
+	d, err := belowList(stop, c)
 	return &MinMax{Greatest: e.Greatest, Args: c, Typ: e.Typ, ext: d}, err
 }

@@ -51,13 +51,14 @@ type constSet struct {
 	mu   sync.Mutex // held by who sorts
 }
 
-// newConstSet makes the set of a list of constants; nil where there is none.
-func newConstSet(left datum.Type, list []Expr) *constSet {
+// newConstSet makes the set of a list of constants; nil where there is none, or stop ends that.
+func newConstSet(stop Interrupter, left datum.Type, list []Expr) *constSet {
 	if len(list) < setThreshold || !sameEquality(left, left) {
 		return nil
 	}
-	for _, e := range list {
-		if c, ok := e.(*Const); !ok || !c.Value.IsNull() && c.Value.Kind() != left.Kind() {
+	kind := left.Kind()
+	for i, e := range list {
+		if c, ok := e.(*Const); !ok || !c.Value.IsNull() && c.Value.Kind() != kind || lookAt(stop, i) != nil {
 			return nil
 		}
 	}

@@ -28,9 +28,9 @@ func (r *reader) head(tag byte) func([]Expr) (Expr, error) {
 	case tagCall:
 		return r.callHead()
 	case tagAnd:
-		return some(func(k []Expr) (Expr, error) { return NewAnd(k...) })
+		return some(func(k []Expr) (Expr, error) { return NewAndWithin(r.ctx, k) })
 	case tagOr:
-		return some(func(k []Expr) (Expr, error) { return NewOr(k...) })
+		return some(func(k []Expr) (Expr, error) { return NewOrWithin(r.ctx, k) })
 	case tagNot:
 		return over(1, func(k []Expr) (Expr, error) { return NewNot(k[0]) })
 	case tagCast:
@@ -129,7 +129,7 @@ func (r *reader) moreHeads(tag byte) func([]Expr) (Expr, error) {
 			if err := alike(t, k...); err != nil {
 				return nil, err
 			}
-			return (&Coalesce{Typ: t}).with(k)
+			return (&Coalesce{Typ: t}).with(r.ctx, k)
 		})
 	case tagDomain:
 		return r.domainHead()
@@ -139,7 +139,7 @@ func (r *reader) moreHeads(tag byte) func([]Expr) (Expr, error) {
 			if err := alike(t, k...); err != nil {
 				return nil, err
 			}
-			return (&MinMax{Greatest: greatest, Typ: t}).with(k)
+			return (&MinMax{Greatest: greatest, Typ: t}).with(r.ctx, k)
 		})
 	case tagNullIf:
 		fn := r.function()
@@ -190,7 +190,7 @@ func (r *reader) caseHead() func([]Expr) (Expr, error) {
 		if err := alike(t, k[len(k)-1]); err != nil {
 			return nil, err
 		}
-		return makeCase(first, whens, k[len(k)-1], t)
+		return makeCase(r.ctx, first, whens, k[len(k)-1], t)
 	}
 }
 
@@ -200,6 +200,9 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 		not, fn := r.byte() == 1, r.function()
 		return some(func(k []Expr) (Expr, error) {
 			for i, e := range k[1:] {
+				if err := lookAt(r.ctx, i); err != nil {
+					return nil, err
+				}
 				if i > 0 && e.Type() == k[i].Type() {
 					continue
 				}
@@ -207,7 +210,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 					return nil, err
 				}
 			}
-			return makeIn(fn, k, not)
+			return makeIn(r.ctx, fn, k, not)
 		})
 	case tagAnyAll:
 		all, fn := r.byte() == 1, r.function()
@@ -240,7 +243,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 			if err := alike(elem, k...); err != nil {
 				return nil, err
 			}
-			return makeArray(k, t)
+			return makeArray(r.ctx, k, t)
 		}
 	case tagSubscript:
 		t := r.typ()
@@ -294,7 +297,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 			if width == 0 || len(k) <= width || len(k)%width != 0 {
 				return nil, malformed()
 			}
-			return makeRowIn(k[:width:width], k[width:], not)
+			return makeRowIn(r.ctx, k[:width:width], k[width:], not)
 		}
 	}
 	r.fail(malformed())

@@ -71,9 +71,9 @@ func (e *Domain) Eval(env *Env) (datum.Datum, error) {
 	return v, nil
 }
 
-func (e *Domain) children() []Expr            { return []Expr{e.Arg} }
-func (e *Domain) with(c []Expr) (Expr, error) { return NewDomain(c[0], e.OID, e.Checks) }
-func (e *Domain) extent() extent              { return e.ext }
+func (e *Domain) children() []Expr                           { return []Expr{e.Arg} }
+func (e *Domain) with(_ Interrupter, c []Expr) (Expr, error) { return NewDomain(c[0], e.OID, e.Checks) }
+func (e *Domain) extent() extent                             { return e.ext }
 func (e *Domain) format(p *printer) {
 	p.open()
 	p.operand(e.Arg, e)

@@ -27,7 +27,7 @@ type Env struct {
 	// within one function, its Err is asked, and what it returns is the evaluation's
 	// error. It must be cheap, and go on failing once it has failed. A context.Context
 	// is one. nil: nothing ends it.
-	Interrupt interface{ Err() error }
+	Interrupt Interrupter
 	// Reserve is asked before a value of more than 64 KiB is made, with its size in
 	// bytes, or that of a temporary copy; its error is the evaluation's. Nothing is
 	// given back: values are garbage when nobody holds the row any more that they were

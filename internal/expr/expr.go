@@ -22,8 +22,8 @@ type Expr interface {
 	Eval(env *Env) (datum.Datum, error)
 
 	children() []Expr
-	with(children []Expr) (Expr, error) // the same node over other children
-	appendHead(dst []byte) []byte       // tag and all that is not a child
+	with(stop Interrupter, children []Expr) (Expr, error) // the same node over other children
+	appendHead(dst []byte) []byte                         // tag and all that is not a child
 	extent() extent
 	format(p *printer)
 }
@@ -104,16 +104,7 @@ func valueKind(t datum.Type) datum.Kind {
 // arrayFits reports whether an array's elements are of its type.
 func arrayFits(v datum.Datum, t datum.Type) bool {
 	elem, ok := t.Elem()
-	if !ok {
-		return false
-	}
-	want := elem.Kind()
-	for _, x := range v.Array().Elems {
-		if k := x.Kind(); k != want && k != datum.KindNull {
-			return false
-		}
-	}
-	return true
+	return ok && v.ElemsAre(elem.Kind())
 }
 
 // wrongKind is what a row or parameter fails with whose value is not of the type
@@ -162,9 +153,9 @@ func (*Const) children() []Expr  { return nil }
 func (*Column) children() []Expr { return nil }
 func (*Param) children() []Expr  { return nil }
 
-func (e *Const) with([]Expr) (Expr, error)  { return e, nil }
-func (e *Column) with([]Expr) (Expr, error) { return e, nil }
-func (e *Param) with([]Expr) (Expr, error)  { return e, nil }
+func (e *Const) with(Interrupter, []Expr) (Expr, error)  { return e, nil }
+func (e *Column) with(Interrupter, []Expr) (Expr, error) { return e, nil }
+func (e *Param) with(Interrupter, []Expr) (Expr, error)  { return e, nil }
 
 func (e *Const) extent() extent {
 	return extent{depth: 1, nodes: 1, constants: e.Value.LeastBytes() / constantBytes}
@@ -198,10 +189,16 @@ func Size(e Expr) int {
 }
 
 // below is the extent of a node over the given children.
-func below(children ...Expr) (extent, error) {
+func below(children ...Expr) (extent, error) { return belowList(nil, children) }
+
+// belowList is below for any number of children.
+func belowList(stop Interrupter, children []Expr) (extent, error) {
 	depth, nodes, constants := int16(0), 1, int64(0)
 	all, foldable := traits(0), hasFoldable
-	for _, c := range children {
+	for i, c := range children {
+		if err := lookAt(stop, i); err != nil {
+			return extent{}, err
+		}
 		if _, constant := c.(*Const); !constant {
 			all, foldable = all|traitsOf(c), 0
 		}
@@ -228,7 +225,10 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 		if err := env.spendOn(&e.ext); err != nil {
 			return false, false, err
 		}
-		for _, arg := range e.Args {
+		for i, arg := range e.Args {
+			if err := env.interruptedAt(i); err != nil {
+				return false, false, err
+			}
 			ok, null, err := EvalBool(arg, env)
 			if err != nil || !ok && !null {
 				return false, false, err

@@ -31,8 +31,8 @@ func TestManyArgumentsAreWork(t *testing.T) {
 	for name, build := range map[string]func() (Expr, error){
 		"AND":      func() (Expr, error) { return NewAnd(args...) },
 		"OR":       func() (Expr, error) { return NewOr(args...) },
-		"COALESCE": func() (Expr, error) { return NewCoalesce(args...) },
-		"GREATEST": func() (Expr, error) { return NewMinMax(true, args...) },
+		"COALESCE": func() (Expr, error) { return NewCoalesce(nil, args...) },
+		"GREATEST": func() (Expr, error) { return NewMinMax(nil, true, args...) },
 		"CASE": func() (Expr, error) {
 			return NewCase(nil, slices.Repeat([]When{{Cond: column, Then: column}}, many), nil)
 		},

@@ -79,7 +79,7 @@ func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
 		return texts("0", "1", "-2.5", "0.00000000000000000001", "NaN", "Infinity", strings.Repeat("9", 400)+".5",
 			"1e-16383", "1e131071", strings.Repeat("7", 60000)+"."+strings.Repeat("3", 16383), "1."+strings.Repeat("0", 16000))
 	case datum.TID.OID:
-		return texts("(0,1)", "(x)", "(x01"+strings.Repeat("61", hostileSize)+"0001)")
+		return append(texts("(0,1)", "(x)"), datum.NewByteString("\x01"+strings.Repeat("a", hostileSize)+"\x00\x01"))
 	case datum.CIText.OID:
 		return append(texts("", "a", "É", `\`, "%", "g"), datum.NewCIText(strings.Repeat("Aé", hostileSize/3)), datum.NewCIText(strings.Repeat("aÉ", hostileSize/3)+"("))
 	case datum.Text.OID, datum.Varchar.OID, datum.Char.OID, datum.Unknown.OID:

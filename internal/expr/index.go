@@ -3,22 +3,47 @@ package expr
 // Index finds expressions that are equal to known ones. The zero value is ready for use.
 type Index struct {
 	places map[string]int // by encoding
-	depths map[int16]bool // of the known ones: others need not be encoded
+	// shapes has those of the known ones: others need not be encoded. Nor are large ones, until one of their shape is looked for.
+	shapes map[shape][]placed
+}
+
+type shape struct {
+	depth int16
+	nodes int32
+}
+
+type placed struct {
+	e     Expr
+	place int
+}
+
+func shapeOf(e Expr) shape {
+	x := e.extent()
+	return shape{x.depth, x.nodes}
 }
 
 // Add makes an expression known under a place.
 func (x *Index) Add(e Expr, place int) {
 	if x.places == nil {
-		x.places, x.depths = map[string]int{}, map[int16]bool{}
+		x.places, x.shapes = map[string]int{}, map[shape][]placed{}
 	}
-	x.places[string(Append(nil, e))] = place
-	x.depths[e.extent().depth] = true
+	s := shapeOf(e)
+	if s.nodes >= manyNodes {
+		x.shapes[s] = append(x.shapes[s], placed{e, place})
+		return
+	}
+	x.places[string(Append(nil, e))], x.shapes[s] = place, nil
 }
 
 // Find returns the place of an equal expression.
 func (x *Index) Find(e Expr) (place int, ok bool) {
-	if !x.depths[e.extent().depth] {
+	s := shapeOf(e)
+	large, ok := x.shapes[s]
+	if !ok {
 		return 0, false
+	}
+	for _, p := range large {
+		x.places[string(Append(nil, p.e))], x.shapes[s] = p.place, nil
 	}
 	place, ok = x.places[string(Append(nil, e))]
 	return place, ok

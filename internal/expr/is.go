@@ -148,6 +148,10 @@ func (e *IsNull) extent() extent     { return e.ext }
 func (e *BoolTest) extent() extent   { return e.ext }
 func (e *IsDistinct) extent() extent { return e.ext }
 
-func (e *IsNull) with(c []Expr) (Expr, error)     { return NewIsNull(c[0], e.Not) }
-func (e *BoolTest) with(c []Expr) (Expr, error)   { return NewBoolTest(c[0], e.Truth, e.Not) }
-func (e *IsDistinct) with(c []Expr) (Expr, error) { return makeIsDistinct(e.Eq, c[0], c[1], e.Not) }
+func (e *IsNull) with(_ Interrupter, c []Expr) (Expr, error) { return NewIsNull(c[0], e.Not) }
+func (e *BoolTest) with(_ Interrupter, c []Expr) (Expr, error) {
+	return NewBoolTest(c[0], e.Truth, e.Not)
+}
+func (e *IsDistinct) with(_ Interrupter, c []Expr) (Expr, error) {
+	return makeIsDistinct(e.Eq, c[0], c[1], e.Not)
+}

@@ -28,8 +28,11 @@ type Not struct {
 
 // NewAnd joins conditions, each of which must be boolean. Nested conjunctions
 // are flattened.
-func NewAnd(args ...Expr) (Expr, error) {
-	list, ext, err := conditions("AND", args, func(e Expr) []Expr {
+func NewAnd(args ...Expr) (Expr, error) { return NewAndWithin(nil, args) }
+
+// NewAndWithin is NewAnd for what may be many.
+func NewAndWithin(stop Interrupter, args []Expr) (Expr, error) {
+	list, ext, err := conditions(stop, "AND", args, func(e Expr) []Expr {
 		if and, ok := e.(*And); ok {
 			return and.Args
 		}
@@ -43,8 +46,11 @@ func NewAnd(args ...Expr) (Expr, error) {
 
 // NewOr joins alternatives, each of which must be boolean. Nested disjunctions
 // are flattened.
-func NewOr(args ...Expr) (Expr, error) {
-	list, ext, err := conditions("OR", args, func(e Expr) []Expr {
+func NewOr(args ...Expr) (Expr, error) { return NewOrWithin(nil, args) }
+
+// NewOrWithin is NewOr for what may be many.
+func NewOrWithin(stop Interrupter, args []Expr) (Expr, error) {
+	list, ext, err := conditions(stop, "OR", args, func(e Expr) []Expr {
 		if or, ok := e.(*Or); ok {
 			return or.Args
 		}
@@ -58,10 +64,13 @@ func NewOr(args ...Expr) (Expr, error) {
 
 // conditions checks the arguments of a connective and puts the arguments of nested
 // ones of its kind in their place. It returns their extent together.
-func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, extent, error) {
+func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []Expr) ([]Expr, extent, error) {
 	list := make([]Expr, 0, len(args))
-	for _, a := range args {
+	for i, a := range args {
 		a, err := CoerceBool(a, word)
+		if err == nil {
+			err = lookAt(stop, i)
+		}
 		if err != nil {
 			return nil, extent{}, err
 		}
@@ -74,7 +83,7 @@ func conditions(word string, args []Expr, nested func(Expr) []Expr) ([]Expr, ext
 	if len(list) == 1 {
 		return list, extent{}, nil
 	}
-	ext, err := below(list...)
+	ext, err := belowList(stop, list)
 	if err != nil {
 		return nil, extent{}, err
 	}
@@ -129,7 +138,10 @@ func (e *And) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	null := false
-	for _, a := range e.Args {
+	for i, a := range e.Args {
+		if err := env.interruptedAt(i); err != nil {
+			return datum.Datum{}, err
+		}
 		v, err := a.Eval(env)
 		switch {
 		case err != nil:
@@ -152,7 +164,10 @@ func (e *Or) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	null := false
-	for _, a := range e.Args {
+	for i, a := range e.Args {
+		if err := env.interruptedAt(i); err != nil {
+			return datum.Datum{}, err
+		}
 		v, err := a.Eval(env)
 		switch {
 		case err != nil:
@@ -186,6 +201,6 @@ func (e *And) extent() extent { return e.ext }
 func (e *Or) extent() extent  { return e.ext }
 func (e *Not) extent() extent { return e.ext }
 
-func (e *And) with(c []Expr) (Expr, error) { return NewAnd(c...) }
-func (e *Or) with(c []Expr) (Expr, error)  { return NewOr(c...) }
-func (e *Not) with(c []Expr) (Expr, error) { return NewNot(c[0]) }
+func (e *And) with(stop Interrupter, c []Expr) (Expr, error) { return NewAndWithin(stop, c) }
+func (e *Or) with(stop Interrupter, c []Expr) (Expr, error)  { return NewOrWithin(stop, c) }
+func (e *Not) with(_ Interrupter, c []Expr) (Expr, error)    { return NewNot(c[0]) }

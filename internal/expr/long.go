@@ -267,10 +267,24 @@ func (w *writer) spend(units int64) {
 	}
 }
 
-// interruptedAt is Interrupt's error at every 1024th step of a loop that spends nothing.
-func (e *Env) interruptedAt(step int) error {
-	if step%1024 != 1023 {
+// interruptedAt is Interrupt's error at every 256th step of a loop that spends nothing.
+func (e *Env) interruptedAt(step int) error { return lookAt(e.Interrupt, step) }
+
+// Interrupter ends long work with its error, as a context does. Where it is nil nothing does.
+type Interrupter interface{ Err() error }
+
+// lookAt is the error of stop at every 256th step of a loop.
+func lookAt(stop Interrupter, step int) error {
+	if step%256 != 255 || stop == nil {
 		return nil
 	}
-	return e.interrupted()
+	return stop.Err()
+}
+
+// lookBefore is the error of stop before the pass over child number i of a node: a few hundred small children go together.
+func lookBefore(stop Interrupter, i int, child Expr) error {
+	if _, constant := child.(*Const); stop == nil || i%256 != 255 && (constant || Size(child) < manyNodes) {
+		return nil
+	}
+	return stop.Err()
 }

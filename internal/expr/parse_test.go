@@ -500,13 +500,13 @@ func (p *parser) function(name string) Expr {
 	list := p.list(")")
 	switch name {
 	case "coalesce":
-		return p.must(NewCoalesce(list...))
+		return p.must(NewCoalesce(nil, list...))
 	case "trim":
 		return p.must(NewFunction("btrim", list...))
 	case "nullif":
 		return p.must(NewNullIf(list[0], list[1]))
 	case "greatest", "least":
-		return p.must(NewMinMax(name == "greatest", list...))
+		return p.must(NewMinMax(nil, name == "greatest", list...))
 	}
 	return p.must(NewFunction(name, list...))
 }
@@ -522,7 +522,7 @@ func (p *parser) arrayExpr() (Expr, error) {
 		}
 		p.is(",")
 	}
-	return NewArray(list...)
+	return NewArray(nil, list...)
 }
 
 func (p *parser) caseExpr() Expr {

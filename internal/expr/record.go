@@ -163,8 +163,10 @@ func (e *Field) children() []Expr   { return []Expr{e.Row} }
 func (e *RowExpr) extent() extent { return e.ext }
 func (e *Field) extent() extent   { return e.ext }
 
-func (e *RowExpr) with(c []Expr) (Expr, error) { return NewRow(e.Row.Names, c, e.Typ) }
-func (e *Field) with(c []Expr) (Expr, error)   { return NewField(c[0], e.Index, e.Name, e.Typ) }
+func (e *RowExpr) with(_ Interrupter, c []Expr) (Expr, error) { return NewRow(e.Row.Names, c, e.Typ) }
+func (e *Field) with(_ Interrupter, c []Expr) (Expr, error) {
+	return NewField(c[0], e.Index, e.Name, e.Typ)
+}
 
 func (e *RowExpr) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(appendType(append(dst, tagRow), e.Typ), uint64(len(e.Row.Names)))

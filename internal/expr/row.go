@@ -114,7 +114,7 @@ func (e *RowCompare) children() []Expr {
 	return append(append([]Expr(nil), e.Left...), e.Right...)
 }
 func (e *RowCompare) extent() extent { return e.ext }
-func (e *RowCompare) with(c []Expr) (Expr, error) {
+func (e *RowCompare) with(_ Interrupter, c []Expr) (Expr, error) {
 	n := len(c) / 2
 	return makeRowCompare(e.Op, c[:n:n], c[n:])
 }

@@ -47,7 +47,7 @@ func NewRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, 
 			items = append(items, x)
 		}
 	}
-	return makeRowIn(left, items, not)
+	return makeRowIn(ctx, left, items, not)
 }
 
 // expandRowIn writes the comparisons out, as PostgreSQL does.
@@ -66,7 +66,7 @@ func expandRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Exp
 			return nil, err
 		}
 	}
-	x, err := NewOr(terms...)
+	x, err := NewOrWithin(ctx, terms)
 	if err == nil && not {
 		x, err = NewNot(x)
 	}
@@ -74,7 +74,7 @@ func expandRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Exp
 }
 
 // makeRowIn finds the comparisons by the types of the operands.
-func makeRowIn(left, items []Expr, not bool) (Expr, error) {
+func makeRowIn(stop Interrupter, left, items []Expr, not bool) (Expr, error) {
 	e := &RowIn{Left: left, Items: items, Not: not, eq: make([]*comparison, len(items)), volatile: make([]bool, len(left))}
 	type pair struct {
 		column int
@@ -83,6 +83,9 @@ func makeRowIn(left, items []Expr, not bool) (Expr, error) {
 	known := map[pair]*comparison{}
 	var all []*comparison
 	for i, x := range items {
+		if err := lookAt(stop, i); err != nil {
+			return nil, err
+		}
 		p := pair{i % len(left), x.Type()}
 		c := known[p]
 		if c == nil {
@@ -98,8 +101,8 @@ func makeRowIn(left, items []Expr, not bool) (Expr, error) {
 		e.volatile[i] = VolatilityOf(x) == Volatile
 	}
 	kids := e.children()
+	d, err := belowList(stop, kids)
 	e.volatility = within(all, kids)
-	d, err := below(kids...)
 	e.ext = d
 	return e, err
 }
@@ -116,6 +119,9 @@ func (e *RowIn) Eval(env *Env) (datum.Datum, error) {
 	null := false
 	for first := 0; first < len(e.Items); first += len(left) {
 		equal, isNull, err := e.row(env, left, first)
+		if err == nil {
+			err = env.interruptedAt(first / len(left))
+		}
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -147,9 +153,9 @@ func (e *RowIn) children() []Expr {
 	return append(append(make([]Expr, 0, len(e.Left)+len(e.Items)), e.Left...), e.Items...)
 }
 func (e *RowIn) extent() extent { return e.ext }
-func (e *RowIn) with(c []Expr) (Expr, error) {
+func (e *RowIn) with(stop Interrupter, c []Expr) (Expr, error) {
 	n := len(e.Left)
-	return makeRowIn(c[:n:n], c[n:], e.Not)
+	return makeRowIn(stop, c[:n:n], c[n:], e.Not)
 }
 
 func (e *RowIn) appendHead(dst []byte) []byte {

@@ -16,7 +16,7 @@ func TestOpenSlices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x, err = HideSession(x, func(part Expr) (Expr, error) { return part, nil })
+	x, err = HideSession(nil, x, func(part Expr) (Expr, error) { return part, nil })
 	if err == nil {
 		x, err = Fold(x)
 	}

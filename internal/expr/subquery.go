@@ -56,7 +56,9 @@ func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 
 func (e *Subquery) children() []Expr { return e.Args }
 
-func (e *Subquery) with(args []Expr) (Expr, error) { return NewSubquery(e.Number, e.Typ, args...) }
+func (e *Subquery) with(_ Interrupter, args []Expr) (Expr, error) {
+	return NewSubquery(e.Number, e.Typ, args...)
+}
 
 func (e *Subquery) appendHead(dst []byte) []byte {
 	return appendType(binary.AppendUvarint(append(dst, tagSubquery), uint64(e.Number)), e.Typ)

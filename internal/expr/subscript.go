@@ -48,7 +48,7 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 				return nil, err
 			}
 		}
-		keys, err := NewArray(path...)
+		keys, err := NewArray(nil, path...)
 		if err != nil {
 			return nil, err
 		}
@@ -247,5 +247,7 @@ func (e *Slice) children() []Expr     { return append([]Expr{e.Array}, e.Bounds.
 func (e *Subscript) extent() extent { return e.ext }
 func (e *Slice) extent() extent     { return e.ext }
 
-func (e *Subscript) with(c []Expr) (Expr, error) { return makeSubscript(c[0], c[1:], e.Typ) }
-func (e *Slice) with(c []Expr) (Expr, error)     { return makeSlice(c[0], c[1:]) }
+func (e *Subscript) with(_ Interrupter, c []Expr) (Expr, error) {
+	return makeSubscript(c[0], c[1:], e.Typ)
+}
+func (e *Slice) with(_ Interrupter, c []Expr) (Expr, error) { return makeSlice(c[0], c[1:]) }

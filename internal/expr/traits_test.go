@@ -30,7 +30,7 @@ func TestQuestionsNeedNoWalk(t *testing.T) {
 	leaf := visited{NewColumn(0, datum.Bool, "b"), &walks}
 	x := must(NewNot(must(NewOr(leaf, leaf))))
 	if HasColumns(x) || HasParams(x) || HasSubquery(x) || NeedsSession(x) || AsksSession(x) || NeedsSessionByRow(x) ||
-		VolatilityOf(x) != Immutable || must(Fold(x)) != x || must(HideSession(x, nil)) != x || walks > 0 {
+		VolatilityOf(x) != Immutable || must(Fold(x)) != x || must(HideSession(nil, x, nil)) != x || walks > 0 {
 		t.Errorf("%d walks", walks)
 	}
 }
@@ -49,7 +49,7 @@ func TestLongExpressionsCanBeEnded(t *testing.T) {
 	if _, err := NewCaseWithin(ended, n, []When{{one, one}}, nil); err == nil {
 		t.Error("CASE was made")
 	}
-	if _, _, err := DecodeAggregate(ended, AppendAggregate(nil, must(NewAggregate("bool_or", false, []Expr{in}, nil, false, nil)))); err == nil {
+	if _, _, err := DecodeAggregate(ended, AppendAggregate(t.Context(), nil, must(NewAggregate("bool_or", false, []Expr{in}, nil, false, nil)))); err == nil {
 		t.Error("an aggregate was decoded")
 	}
 	if _, err := (&Folder{Interrupt: ended}).Fold(must(NewOperator("+", one, one))); err == nil {

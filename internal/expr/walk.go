@@ -7,28 +7,47 @@ import (
 
 // Walk visits an expression and what is below it, parents first. Where visit
 // returns false it does not go deeper.
-func Walk(e Expr, visit func(Expr) bool) {
+func Walk(e Expr, visit func(Expr) bool) { _ = WalkWithin(nil, e, visit) }
+
+// WalkWithin is Walk for what may be large. Its error is that of stop.
+func WalkWithin(stop Interrupter, e Expr, visit func(Expr) bool) error {
 	if e == nil || !visit(e) {
-		return
+		return nil
 	}
-	for _, c := range e.children() {
-		Walk(c, visit)
+	for i, c := range e.children() {
+		if err := lookBefore(stop, i, c); err != nil {
+			return err
+		}
+		if err := WalkWithin(stop, c, visit); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // Rewrite replaces nodes, children first. change gets each node over its changed
 // children and returns what stands in its place; it must keep the type.
-func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) { return rewrite(e, 0, change) }
+func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) {
+	return rewrite(nil, e, 0, change)
+}
+
+// RewriteWithin is Rewrite for what may be large.
+func RewriteWithin(stop Interrupter, e Expr, change func(Expr) (Expr, error)) (Expr, error) {
+	return rewrite(stop, e, 0, change)
+}
 
 // rewrite is Rewrite of the parts that have one of some traits; 0: of all.
-func rewrite(e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
+func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
 	if e == nil || only != 0 && !has(e, only) {
 		return e, nil
 	}
 	kids := e.children()
 	var fresh []Expr
 	for i, c := range kids {
-		n, err := rewrite(c, only, change)
+		if err := lookBefore(stop, i, c); err != nil {
+			return nil, err
+		}
+		n, err := rewrite(stop, c, only, change)
 		if err != nil {
 			return nil, err
 		}
@@ -41,7 +60,7 @@ func rewrite(e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error)
 	}
 	if fresh != nil {
 		var err error
-		if e, err = e.with(fresh); err != nil {
+		if e, err = e.with(stop, fresh); err != nil {
 			return nil, err
 		}
 	}
@@ -79,8 +98,11 @@ func ColumnLabel(e Expr) string {
 }
 
 // MapColumns gives columns other indexes.
-func MapColumns(e Expr, index func(int) int) (Expr, error) {
-	return rewrite(e, hasColumn, func(e Expr) (Expr, error) {
+func MapColumns(e Expr, index func(int) int) (Expr, error) { return MapColumnsWithin(nil, e, index) }
+
+// MapColumnsWithin is MapColumns for what may be large.
+func MapColumnsWithin(stop Interrupter, e Expr, index func(int) int) (Expr, error) {
+	return rewrite(stop, e, hasColumn, func(e Expr) (Expr, error) {
 		if c, ok := e.(*Column); ok {
 			return c.At(index(c.Index)), nil
 		}
@@ -155,7 +177,7 @@ func Fold(e Expr) (Expr, error) { return new(Folder).Fold(e) }
 // value is ready for use.
 type Folder struct {
 	// Interrupt ends folding with its Err's error; nil: nothing does.
-	Interrupt interface{ Err() error }
+	Interrupt Interrupter
 	// Made is about the memory of the constants that were made.
 	Made int64
 
@@ -178,23 +200,25 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 	if !env.limited {
 		env.LimitWork(foldWork)
 	}
-	return rewrite(e, hasFoldable, func(e Expr) (Expr, error) {
-		if f.Interrupt != nil {
-			if err := f.Interrupt.Err(); err != nil {
-				return nil, err
-			}
+	env.Interrupt = f.Interrupt
+	if err := env.interrupted(); err != nil { // there may be many that have nothing to fold
+		return nil, err
+	}
+	return rewrite(f.Interrupt, e, hasFoldable, func(e Expr) (Expr, error) {
+		if err := env.interrupted(); err != nil {
+			return nil, err
 		}
 		if nodeVolatility(e) != Immutable || e.Type() == datum.Unknown {
 			return e, nil
 		}
 		for _, c := range e.children() {
 			if _, ok := c.(*Const); !ok {
-				return foldLogic(e)
+				return foldLogic(f.Interrupt, e)
 			}
 		}
 		v, err := e.Eval(env)
 		if err != nil {
-			return e, nil
+			return e, env.interrupted()
 		}
 		f.Made += v.MemoryBytes()
 		return &Const{Value: v, Typ: e.Type()}, nil
@@ -202,7 +226,7 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 }
 
 // foldLogic simplifies AND and OR of which some arguments are constants.
-func foldLogic(e Expr) (Expr, error) {
+func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 	var args []Expr
 	var neutral bool
 	switch n := e.(type) {
@@ -229,7 +253,7 @@ func foldLogic(e Expr) (Expr, error) {
 	case len(kept) == 0:
 		return NewBool(neutral), nil
 	}
-	return e.with(kept)
+	return e.with(stop, kept)
 }
 
 // HideSession replaces the parts of an expression that a partition cannot or
@@ -238,7 +262,7 @@ func foldLogic(e Expr) (Expr, error) {
 // evaluates once per statement (with Env.Session set). Such parts read no
 // columns; 0A000 for a session function that does, or that must be called for
 // each row (nextval).
-func HideSession(e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
+func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	switch t := traitsOf(e); {
 	case t&(hasStable|hasVolatile) == 0:
 		return e, nil
@@ -250,7 +274,7 @@ func HideSession(e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 			signature(c.Fn.Name, c.Fn.Args))
 	}
 	if c, ok := e.(*Cast); ok && c.Typ.IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
-		arg, err := HideSession(c.Arg, param)
+		arg, err := HideSession(stop, c.Arg, param)
 		if err == nil {
 			arg, err = Coerce(arg, datum.Text, Explicit)
 		}
@@ -265,13 +289,16 @@ func HideSession(e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	kids := e.children()
 	fresh := make([]Expr, len(kids))
 	for i, c := range kids {
-		var err error
-		if fresh[i], err = HideSession(c, param); err != nil {
+		err := lookBefore(stop, i, c)
+		if err == nil {
+			fresh[i], err = HideSession(stop, c, param)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
 	if len(kids) == 0 {
 		return e, nil
 	}
-	return e.with(fresh)
+	return e.with(stop, fresh)
 }

@@ -13,6 +13,13 @@ import (
 // query is bound: column aggregateBase+i is the value of calls[i].
 const aggregateBase = 1 << 24
 
+// maxCalls bounds the different aggregates of a query, and its window functions: three for each column of the widest result.
+const maxCalls = 5000
+
+func errTooManyCalls(what string) error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "a query can have at most %d %s", maxCalls, what)
+}
+
 // aggregation is the aggregates of one query.
 type aggregation struct {
 	binder *Binder
@@ -77,7 +84,11 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 		}
 		return nil, blame(err, e, e.Args)
 	}
-	return p.aggregates.add(a), nil
+	x := p.aggregates.add(a)
+	if len(p.aggregates.calls) > maxCalls {
+		return nil, errTooManyCalls("aggregates")
+	}
+	return x, nil
 }
 
 // newAggregate calls an aggregate. As PostgreSQL does, it looks for what is named WITHIN GROUP by
@@ -140,7 +151,7 @@ func ofOuterRows(args []expr.Expr) bool {
 
 // add returns the column that stands for an aggregate. Equal calls share one.
 func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
-	key := string(expr.AppendAggregate(nil, a))
+	key := string(expr.AppendAggregate(g.binder.Context, nil, a))
 	i, ok := g.known[key]
 	if !ok {
 		i = len(g.calls)

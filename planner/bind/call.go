@@ -206,11 +206,14 @@ func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *Clause) (expr.Expr, er
 	}
 	for i, x := range list {
 		var err error
-		if list[i], err = b.castTo(x, elem, a.Elems[i], a.Elems[i]); err != nil {
+		if list[i], err = b.castTo(x, elem, a.Elems[i], a.Elems[i]); err == nil {
+			err = b.Interrupted()
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
-	x, err := expr.NewArrayOf(t, list...)
+	x, err := expr.NewArrayOf(b.Context, t, list...)
 	return x, At(err, a)
 }
 

@@ -89,11 +89,11 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Binary:
 		return b.binary(e, p)
 	case *ast.And:
-		return b.logic(e.Args, "AND", e, p, expr.NewAnd)
+		return b.logic(e.Args, "AND", e, p, expr.NewAndWithin)
 	case *ast.Or:
-		return b.logic(e.Args, "OR", e, p, expr.NewOr)
+		return b.logic(e.Args, "OR", e, p, expr.NewOrWithin)
 	case *ast.Not:
-		return b.logic([]ast.Expr{e.X}, "NOT", e, p, func(x ...expr.Expr) (expr.Expr, error) { return expr.NewNot(x[0]) })
+		return b.logic([]ast.Expr{e.X}, "NOT", e, p, func(_ expr.Interrupter, x []expr.Expr) (expr.Expr, error) { return expr.NewNot(x[0]) })
 	case *ast.IsNull:
 		return b.isNull(e, p)
 	case *ast.IsBool:
@@ -113,11 +113,11 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Case:
 		return b.caseExpr(e, p.oneRow("CASE"))
 	case *ast.Coalesce:
-		return b.apply(e, p.oneRow("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(x...) })
+		return b.apply(e, p.oneRow("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.Context, x...) })
 	case *ast.NullIf:
 		return b.apply(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
 	case *ast.MinMax:
-		return b.apply(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(!e.Least, x...) })
+		return b.apply(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewMinMax(b.Context, !e.Least, x...) })
 	case *ast.Cast:
 		return b.cast(e, p)
 	case *ast.Collate:
@@ -129,7 +129,7 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	case *ast.Row:
 		return b.row(e, p)
 	case *ast.Array:
-		return b.apply(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(x...) })
+		return b.apply(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.Context, x...) })
 	case *ast.Subscript:
 		return b.subscript(e, p)
 	case *ast.Subquery:
@@ -203,9 +203,11 @@ func (b *Binder) apply(n ast.Expr, p *Clause, args []ast.Expr, make func([]expr.
 	if err != nil {
 		return nil, err
 	}
-	types := typesOf(bound)
 	x, err := make(bound)
-	return x, blame(unmatched(err, types, args), n, args)
+	if err != nil {
+		return nil, blame(unmatched(err, typesOf(bound), args), n, args)
+	}
+	return x, nil
 }
 
 func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {

@@ -259,15 +259,14 @@ func (r *regrouping) rewrite(x *expr.Expr) error {
 		}
 		return refused == nil
 	}
-	expr.Walk(*x, visit)
-	if refused != nil {
-		return refused
+	if err := expr.WalkWithin(r.binder.Context, *x, visit); err != nil || refused != nil {
+		return first(refused, err)
 	}
-	out, err := expr.Rewrite(*x, func(n expr.Expr) (expr.Expr, error) {
+	out, err := expr.RewriteWithin(r.binder.Context, *x, func(n expr.Expr) (expr.Expr, error) {
 		if g, ok := groups[n]; ok {
 			return g, nil
 		}
-		return n, r.binder.Interrupted()
+		return n, nil
 	})
 	if err == nil {
 		*x = out
@@ -281,7 +280,7 @@ func (r *regrouping) place(x *expr.Expr) error {
 	if err != nil {
 		return err
 	}
-	out, err = expr.MapColumns(out, func(i int) int {
+	out, err = expr.MapColumnsWithin(r.binder.Context, out, func(i int) int {
 		switch {
 		case i >= windowBase:
 			return i

@@ -181,7 +181,7 @@ func (b *Binder) withGroupings(x expr.Expr, sel *selection) (expr.Expr, error) {
 	if len(sel.aggregates.groupings) == 0 {
 		return x, nil
 	}
-	return expr.Rewrite(x, func(n expr.Expr) (expr.Expr, error) {
+	return expr.RewriteWithin(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
 		c, ok := n.(*expr.Column)
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil

@@ -121,7 +121,7 @@ func (b *Binder) returned(n *plan.Insert, project []expr.Expr) (plan.Root, error
 	base := b.optimizer.Columns(with.Columns)
 	q := &logical.Select{From: &logical.Reference{Base: base, With: with}}
 	for _, x := range project {
-		x, err := expr.MapColumns(x, func(i int) int {
+		x, err := expr.MapColumnsWithin(b.Context, x, func(i int) int {
 			return base + slices.IndexFunc(n.Program.Project, func(e expr.Expr) bool { return e.(*expr.Column).Index == i })
 		})
 		if err != nil {

@@ -190,7 +190,7 @@ func (u *using) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
 	case ast.RightJoin:
 		c, x = *r, rx
 	case ast.FullJoin:
-		if x, err = expr.NewCoalesce(lx, rx); err != nil {
+		if x, err = expr.NewCoalesce(nil, lx, rx); err != nil {
 			return At(err, u.join)
 		}
 		c.table, c.attr = 0, 0

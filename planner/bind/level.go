@@ -89,7 +89,7 @@ func (b *Binder) lift(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 
 // capture replaces what changes from row to row outside of a query by parameters of it.
 func (b *Binder) capture(o *outerValues, x expr.Expr) (expr.Expr, error) {
-	return expr.Rewrite(x, func(n expr.Expr) (expr.Expr, error) {
+	return expr.RewriteWithin(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
 		switch n := n.(type) {
 		case *expr.Column:
 			o.uses++

@@ -181,7 +181,7 @@ func (m *modification) rekeys(a *assigner) (bool, error) {
 
 // Named are the objects that the condition means, which is about the table alone.
 func (m *modification) named() (*plan.Access, error) {
-	where, err := expr.MapColumns(m.where, func(id logical.ColumnID) int { return id - m.table.Base })
+	where, err := expr.MapColumnsWithin(m.binder.Context, m.where, func(id logical.ColumnID) int { return id - m.table.Base })
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +217,7 @@ func (m *modification) ownColumns(a *assigner) (err error) {
 	}
 	own := func(x *expr.Expr) {
 		if *x != nil && err == nil {
-			*x, err = expr.MapColumns(*x, func(id logical.ColumnID) int { return id - m.table.Base })
+			*x, err = expr.MapColumnsWithin(m.binder.Context, *x, func(id logical.ColumnID) int { return id - m.table.Base })
 		}
 	}
 	own(&m.where)

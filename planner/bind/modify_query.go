@@ -70,7 +70,7 @@ func (m *modification) newRow(set []command.Assignment) []logical.Column {
 func (m *modification) output(q *logical.Select, out *plan.ModifyRows) error {
 	places := map[logical.ColumnID]int{}
 	for _, x := range m.project {
-		x, err := expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		x, err := expr.RewriteWithin(m.binder.Context, x, func(e expr.Expr) (expr.Expr, error) {
 			c, ok := e.(*expr.Column)
 			if !ok {
 				return e, nil

@@ -53,7 +53,7 @@ func (b *Binder) rows(n ast.Expr, op string, l, r *ast.Row, p *Clause) (expr.Exp
 	return x, blame(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
 }
 
-func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join func(...expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	list := make([]expr.Expr, 0, len(args))
 	for _, a := range args {
 		x, err := b.Condition(a, what, p)
@@ -62,7 +62,7 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join
 		}
 		list = append(list, x)
 	}
-	x, err := join(list...)
+	x, err := join(b.Context, list)
 	return x, At(err, n)
 }
 

@@ -45,7 +45,7 @@ func (b *Binder) encode(p *plan.Program) error {
 }
 
 func (b *Binder) hideExpr(e expr.Expr) (expr.Expr, error) {
-	e, err := expr.HideSession(e, func(part expr.Expr) (expr.Expr, error) {
+	e, err := expr.HideSession(b.Context, e, func(part expr.Expr) (expr.Expr, error) {
 		i, known := b.hiddenAt.Find(part)
 		if !known {
 			i = len(b.hidden)

@@ -216,7 +216,7 @@ func (b *Binder) existsOnce(q *query, known *outerValues, n ast.Node) (expr.Expr
 			if !isOuter(x, known.Params[0]) {
 				continue
 			}
-			left, err := expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+			left, err := expr.RewriteWithin(b.Context, x, func(x expr.Expr) (expr.Expr, error) {
 				if x == known.Params[0] {
 					return known.Args[0], nil
 				}

@@ -150,7 +150,7 @@ func (sel *selection) withSeries(q *logical.Select) *logical.Select {
 	b := sel.aggregates.binder
 	if !sel.series.behind {
 		number := func(i int) int { return i &^ seriesBase }
-		out, err := q.OverColumns(number)
+		out, err := q.OverColumns(nil, number)
 		if err != nil { // it is no deeper than before
 			return q
 		}

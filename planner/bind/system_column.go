@@ -55,7 +55,7 @@ func (t *tableRow) version() expr.Expr {
 // DO UPDATE took. Behind the row stands the one that was there before.
 func replacedVersion(t *catalog.Table) expr.Expr {
 	replaced := tableRow{t, len(t.Columns) + len(catalog.SystemColumns)}
-	x, err := expr.NewCoalesce(replaced.version(), expr.NewConst(datum.NewInt(0), datum.XID))
+	x, err := expr.NewCoalesce(nil, replaced.version(), expr.NewConst(datum.NewInt(0), datum.XID))
 	if err != nil {
 		panic(err)
 	}

@@ -19,6 +19,9 @@ type Target struct {
 
 // Lookup finds the table that a name means.
 func (b *Binder) Lookup(n ast.TableName) (Target, error) {
+	if err := b.Interrupted(); err != nil { // a list may name thousands
+		return Target{}, err
+	}
 	if b.naming != nil {
 		return b.naming.lookup(b, n)
 	}

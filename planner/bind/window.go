@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -88,7 +89,10 @@ func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if err := b.window(e.Over, &call, p); err != nil {
 		return nil, err
 	}
-	i := p.windows.add(call)
+	i := p.windows.add(b.Context, call)
+	if i >= maxCalls {
+		return nil, errTooManyCalls("window functions")
+	}
 	return expr.NewColumn(windowBase+i, ofRows(value.Type(), args), e.Name), nil
 }
 
@@ -131,8 +135,8 @@ func plainWindowCall(e *ast.Call, args []expr.Expr) error {
 }
 
 // add returns the number of a call. Equal calls share one.
-func (g *windowing) add(c windowCall) int {
-	key := string(c.append([]byte{1}))
+func (g *windowing) add(ctx context.Context, c windowCall) int {
+	key := string(c.append(ctx, []byte{1}))
 	i, ok := g.known[key]
 	if !ok {
 		i = len(g.calls)
@@ -150,15 +154,15 @@ func (g *windowing) know(key string, i int) {
 }
 
 // append encodes a call, so that equal ones are found.
-func (c *windowCall) append(key []byte) []byte {
+func (c *windowCall) append(ctx context.Context, key []byte) []byte {
 	key = append(key, byte(c.window), byte(c.window>>8), byte(c.Frame.Mode), byte(c.Frame.Start.Kind), byte(c.Frame.End.Kind), byte(c.Frame.Exclude))
 	key = expr.Append(expr.Append(key, c.Frame.Start.Offset), c.Frame.End.Offset)
 	if c.Aggregate != nil {
-		return expr.AppendAggregate(append(key, 1), c.Aggregate)
+		return expr.AppendAggregate(ctx, append(key, 1), c.Aggregate)
 	}
 	key = append(append(key, 0), c.Call.Fn.Name...)
 	for _, x := range c.Call.Args {
-		key = expr.Append(key, x)
+		key = expr.AppendWithin(ctx, key, x)
 	}
 	return key
 }
@@ -483,7 +487,7 @@ func (s *splitting) each(q *logical.Select, f func(*expr.Expr)) {
 
 // gather has the inner query return the columns of an expression.
 func (s *splitting) gather(x *expr.Expr) {
-	expr.Walk(*x, func(e expr.Expr) bool {
+	_ = expr.WalkWithin(s.sel.aggregates.binder.Context, *x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Column); ok && c.Index < s.end {
 			if _, known := s.columns[c.Index]; !known {
 				s.columns[c.Index] = s.add(c, c.Name)
@@ -508,8 +512,8 @@ func (s *splitting) place(x expr.Expr) int {
 }
 
 func (s *splitting) over(x expr.Expr, index func(int) int) expr.Expr {
-	out, err := expr.MapColumns(x, index)
-	if err != nil { // it is no deeper than before
+	out, err := expr.MapColumnsWithin(s.sel.aggregates.binder.Context, x, index)
+	if err != nil { // it is no deeper than before: the statement has ended, and its next step fails
 		return x
 	}
 	return out

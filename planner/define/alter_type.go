@@ -249,7 +249,7 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 		x, err = expr.ResolveUnknown(x)
 	}
 	if err == nil {
-		x, err = expr.Fold(x)
+		x, err = a.binder.fold(x)
 	}
 	if err != nil {
 		return bind.Unplaced(err)

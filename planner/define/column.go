@@ -244,7 +244,7 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 	if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
 		return nil, bind.At(err, e)
 	}
-	if x, err = expr.Fold(x); err != nil {
+	if x, err = b.fold(x); err != nil {
 		return nil, err
 	}
 	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() {

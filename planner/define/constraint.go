@@ -206,7 +206,7 @@ func (d *definer) check(con *ast.Constraint) error {
 	if err != nil {
 		return err
 	}
-	if x, err = expr.Fold(x); err != nil {
+	if x, err = d.binder.fold(x); err != nil {
 		return err
 	}
 	if err := repeatable(x); err != nil {

@@ -104,7 +104,7 @@ func (b *binder) domainCheck(d *catalog.Definition, c *ast.Constraint, others []
 	if err != nil {
 		return check, err
 	}
-	if x, err = expr.Fold(x); err != nil {
+	if x, err = b.fold(x); err != nil {
 		return check, err
 	}
 	if err := repeatable(x); err != nil {

@@ -32,7 +32,7 @@ func (d *definer) generated() error {
 				c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 		}
 		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err == nil {
-			x, err = expr.Fold(x)
+			x, err = d.binder.fold(x)
 		}
 		if err != nil {
 			return bind.At(err, g.con.Expr)

@@ -168,7 +168,7 @@ func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catal
 	if err != nil {
 		return nil, err
 	}
-	if x, err = expr.Fold(x); err != nil {
+	if x, err = a.binder.fold(x); err != nil {
 		return nil, err
 	}
 	if repeatable(x) != nil {

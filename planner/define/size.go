@@ -2,6 +2,7 @@ package define
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -129,4 +130,15 @@ func namesSize(n *catalog.NamedTable) int {
 		size += len(column)
 	}
 	return size
+}
+
+// fold computes what is constant in an expression of a definition. It refuses one that none has room for, before
+// that is taken apart and encoded.
+func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
+	x, err := (&expr.Folder{Interrupt: b.Context}).Fold(x)
+	if err == nil && expr.Size(x) > maxDefinition/2 { // a node takes two bytes at least
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").
+			WithDetail("A definition can have %d bytes.", maxDefinition)
+	}
+	return x, err
 }

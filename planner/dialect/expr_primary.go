@@ -346,7 +346,7 @@ func (p *parser) arrayElements(t *token) (ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.Elems = append(a.Elems, e)
+		a.Elems = add(a.Elems, e)
 		if !p.symbol(",") {
 			return a, p.expectSymbol("]")
 		}

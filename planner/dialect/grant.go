@@ -234,14 +234,4 @@ func (p *parser) granted(g *ast.Grant) (what string, err error) {
 }
 
 // names reads names with commas between them.
-func (p *parser) names() (list []ast.Ident, err error) {
-	for {
-		name, err := p.colID()
-		if err != nil {
-			return nil, err
-		}
-		if list = append(list, name); !p.symbol(",") {
-			return list, nil
-		}
-	}
-}
+func (p *parser) names() ([]ast.Ident, error) { return listOf(p, p.colID) }

@@ -217,7 +217,7 @@ func (p *parser) colIDs() ([]ast.Ident, error) {
 // qualifiedName reads [[catalog.]schema.]name.
 func (p *parser) qualifiedName() (ast.TableName, error) {
 	first, err := p.colID()
-	if err != nil {
+	if err = cmp.Or(err, p.pace.step()); err != nil {
 		return ast.TableName{}, err
 	}
 	name := ast.TableName{Pos: first.Pos, Name: first.Name}

@@ -283,17 +283,7 @@ func (p *parser) cycle() (*ast.Cycle, error) {
 }
 
 // columnList reads names between commas.
-func (p *parser) columnList() (list []ast.Ident, err error) {
-	for {
-		name, err := p.colID()
-		if err != nil {
-			return nil, err
-		}
-		if list = append(list, name); !p.symbol(",") {
-			return list, nil
-		}
-	}
-}
+func (p *parser) columnList() ([]ast.Ident, error) { return listOf(p, p.colID) }
 
 // queryStatement reads a SELECT, INSERT, UPDATE, DELETE or MERGE, with its WITH.
 func (p *parser) queryStatement() (ast.Statement, error) {

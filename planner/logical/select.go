@@ -46,8 +46,8 @@ type SortKey struct {
 }
 
 // OverColumns returns the query with other numbers for the columns of From.
-func (q *Select) OverColumns(number func(ColumnID) int) (*Select, error) {
-	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumns(x, number) })
+func (q *Select) OverColumns(stop expr.Interrupter, number func(ColumnID) int) (*Select, error) {
+	return q.Rewrite(func(x expr.Expr) (expr.Expr, error) { return expr.MapColumnsWithin(stop, x, number) })
 }
 
 // Rewrite returns the query with what change returns for each expression over the columns of From.

@@ -27,7 +27,7 @@ func (j *joining) build(n node, q *logical.Select, locked []*leaf) (*part, error
 
 // need notes the columns of an expression that is evaluated here.
 func (j *joining) need(x expr.Expr) {
-	expr.Walk(x, func(e expr.Expr) bool {
+	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
 		if c, ok := e.(*expr.Column); ok {
 			j.needed[c.Index] = c
 		}
@@ -157,7 +157,7 @@ func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error 
 			here = append(here, c)
 		}
 	}
-	where, err := allOf(there)
+	where, err := j.planner.allOf(there)
 	if err != nil {
 		return err
 	}
@@ -170,9 +170,9 @@ func (j *joining) tablePart(p *part, t *logical.Table, conds []condition) error 
 
 // scanOf reads the objects of a table for which a condition over its columns, by their ids, holds.
 func (j *joining) scanOf(t *logical.Table, where expr.Expr) (*plan.Scan, error) {
-	if where != nil {
+	if where != nil && t.Base != 0 {
 		var err error
-		if where, err = expr.MapColumns(where, func(id logical.ColumnID) int { return id - t.Base }); err != nil {
+		if where, err = expr.MapColumnsWithin(j.planner.Folder.Interrupt, where, func(id logical.ColumnID) int { return id - t.Base }); err != nil {
 			return nil, err
 		}
 	}

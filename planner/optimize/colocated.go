@@ -20,7 +20,7 @@ func (j *joining) colocated(n node, q *logical.Select) (plan.Stage, error) {
 	if asksByRow(q) || asks(q) || !c.add(n) || len(c.links) < 2 {
 		return nil, nil
 	}
-	q, err := q.OverColumns(c.position)
+	q, err := q.OverColumns(c.planner.Folder.Interrupt, c.position)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (c *chain) cheapest(g *group) int {
 	looked, found := make([]float64, len(g.items)), make([]float64, len(g.items))
 	for i, item := range g.items {
 		l := onlyTable(item)
-		where, err := allOf(l.conds)
+		where, err := c.planner.allOf(l.conds)
 		if err != nil {
 			return -1
 		}
@@ -212,11 +212,11 @@ func (c *chain) join(kind plan.JoinKind, l *leaf, on []condition) bool {
 	c.take(l, join)
 	to := &c.links[len(c.links)-1].join
 	for i, p := range pairs {
-		left, err := expr.MapColumns(p.left, c.position)
+		left, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, p.left, c.position)
 		if err != nil {
 			return false
 		}
-		right, err := expr.MapColumns(p.right, c.position)
+		right, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, p.right, c.position)
 		if err != nil {
 			return false
 		}
@@ -242,11 +242,11 @@ func (c *chain) where(conds []condition) bool {
 }
 
 func (c *chain) over(conds []condition) (expr.Expr, error) {
-	x, err := allOf(conds)
+	x, err := c.planner.allOf(conds)
 	if err != nil || x == nil {
 		return nil, err
 	}
-	return expr.MapColumns(x, c.position)
+	return expr.MapColumnsWithin(c.planner.Folder.Interrupt, x, c.position)
 }
 
 // sameGroup reports whether the rows that match by some conditions have equal values in each of the group's
@@ -317,7 +317,7 @@ func (c *chain) keyPlace(x expr.Expr, l *leaf) (int, bool) {
 		return 0, false
 	}
 	t := l.rel.(*logical.Table)
-	own, err := expr.MapColumns(x, func(id logical.ColumnID) int { return id - t.Base })
+	own, err := expr.MapColumnsWithin(c.planner.Folder.Interrupt, x, func(id logical.ColumnID) int { return id - t.Base })
 	if err != nil {
 		return 0, false
 	}
@@ -350,7 +350,7 @@ func (c *chain) position(id logical.ColumnID) int {
 
 // scan reads the first table, with the others joined to it.
 func (c *chain) scan() (*plan.Scan, error) {
-	where, err := allOf(c.links[0].conds)
+	where, err := c.planner.allOf(c.links[0].conds)
 	if err != nil {
 		return nil, err
 	}
@@ -372,7 +372,7 @@ func (c *chain) filter(l link) (expr.Expr, error) {
 	secure := l.rel.(*logical.Table).Secure
 	if secure != nil {
 		var err error
-		if secure, err = expr.MapColumns(secure, func(i int) int { return l.base + i }); err != nil {
+		if secure, err = expr.MapColumnsWithin(c.planner.Folder.Interrupt, secure, func(i int) int { return l.base + i }); err != nil {
 			return nil, err
 		}
 	}
@@ -388,5 +388,5 @@ func (c *chain) filter(l link) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return guarded(guards, terms)
+	return c.planner.guarded(guards, terms)
 }

@@ -43,7 +43,7 @@ func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Exp
 		return nil, nil
 	}
 	possible, added := true, 0
-	inner, err := expr.Rewrite(cond, func(e expr.Expr) (expr.Expr, error) {
+	inner, err := expr.RewriteWithin(p.Folder.Interrupt, cond, func(e expr.Expr) (expr.Expr, error) {
 		c, ok := e.(*expr.Column)
 		if !ok {
 			return e, nil

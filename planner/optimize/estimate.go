@@ -117,7 +117,7 @@ func (j *joining) leafRows(l *leaf) float64 {
 	if s := j.planner.statistics(t.Table); s != nil {
 		return max(j.planner.tableRows(t.Table)*j.planner.share(t, s, l.conds), 1)
 	}
-	where, err := allOf(l.conds)
+	where, err := j.planner.allOf(l.conds)
 	if err != nil {
 		return unknownRows
 	}

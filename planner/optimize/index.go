@@ -43,7 +43,7 @@ func (p *Planner) indexLookup(t *catalog.Table, terms []expr.Expr, rows, least f
 		if !ok {
 			continue
 		}
-		by, over := keyedBy(t, x, terms)
+		by, over := keyedBy(p.Folder.Interrupt, t, x, terms)
 		keys, _ := p.findKeys(by, over, true)
 		if found := keys.FoundRows(rows); !keys.All && found < least {
 			best, least = &plan.Lookup{Index: x, Keys: keys, Given: given}, found
@@ -119,7 +119,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.Order, wanted float6
 		if x.Where != nil || index.New(a.Table, x) == nil {
 			continue
 		}
-		by, _ := keyedBy(a.Table, x, nil)
+		by, _ := keyedBy(nil, a.Table, x, nil)
 		l := &plan.Lookup{Index: x, Keys: &plan.Access{Table: by, All: true}}
 		if indexOrder(l, a.Table, keys, order); l.Order > 0 {
 			a.Lookup = l
@@ -143,7 +143,7 @@ func (p *Planner) fewInOrder(s *plan.Scan, wanted float64) bool {
 // indexOrder says how many keys of a look-up's index have an order, from either end: those that have one value, and at least
 // one more. NULLs of that one may be at the other end.
 func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []command.Order) {
-	by, keys := keyedBy(t, l.Index, keys)
+	by, keys := keyedBy(nil, t, l.Index, keys)
 	fixed := min(l.Keys.FixedColumns(), len(l.Index.Keys))
 	n, reverse, apart := fixed, false, false
 	for i, o := range order {
@@ -169,7 +169,7 @@ func indexOrder(l *plan.Lookup, t *catalog.Table, keys []expr.Expr, order []comm
 
 // keyedBy is a table as if the keys of an index, and then its own, were its primary key. Keys that are expressions are
 // columns behind all others, and stand for these in the terms.
-func keyedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
+func keyedBy(stop expr.Interrupter, t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Table, []expr.Expr) {
 	by := *t
 	by.ID, by.PrimaryKey, by.Placement = object.TableID(x.OID), nil, catalog.Placement{}
 	by.Columns = append(slices.Clip(t.Columns), catalog.SystemColumns[:]...)
@@ -185,9 +185,9 @@ func keyedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Ta
 		if err != nil {
 			continue
 		}
-		value, terms = unnamed(value), slices.Clone(terms)
+		value, terms = unnamed(nil, value), slices.Clone(terms)
 		for i, term := range terms {
-			if terms[i], err = expr.Rewrite(unnamed(term), func(e expr.Expr) (expr.Expr, error) {
+			if terms[i], err = expr.RewriteWithin(stop, unnamed(stop, term), func(e expr.Expr) (expr.Expr, error) {
 				if expr.Equal(e, value) {
 					return expr.NewColumn(column, k.Type, ""), nil
 				}
@@ -203,14 +203,14 @@ func keyedBy(t *catalog.Table, x *catalog.Index, terms []expr.Expr) (*catalog.Ta
 
 // alike reports whether two expressions over a table are the same, whatever its columns are called.
 func alike(a, b expr.Expr) bool {
-	if a.Type().OID != b.Type().OID {
+	if a.Type().OID != b.Type().OID || expr.Size(a) != expr.Size(b) {
 		return false
 	}
-	return expr.Equal(unnamed(a), unnamed(b))
+	return expr.Equal(unnamed(nil, a), unnamed(nil, b))
 }
 
-func unnamed(e expr.Expr) expr.Expr {
-	out, err := expr.Rewrite(e, func(e expr.Expr) (expr.Expr, error) {
+func unnamed(stop expr.Interrupter, e expr.Expr) expr.Expr {
+	out, err := expr.RewriteWithin(stop, e, func(e expr.Expr) (expr.Expr, error) {
 		if c, ok := e.(*expr.Column); ok {
 			return expr.NewColumn(c.Index, c.Typ, ""), nil
 		}

@@ -116,7 +116,7 @@ func (p *Planner) apply(s *plan.Apply, params []*expr.Param) *plan.Apply {
 }
 
 func (p *part) cond(conds []condition) (expr.Expr, error) {
-	cond, err := allOf(conds)
+	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
 		return nil, err
 	}

@@ -29,7 +29,8 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 	if err != nil {
 		return nil, err
 	}
-	a, left := p.findKeys(t, slices.Concat(guards, terms), false)
+	all := slices.Concat(guards, terms)
+	a, left := p.findKeys(t, all, false)
 	if a.All {
 		p.findEntries(a, terms)
 		for or, beside := range firstOrs(terms) {
@@ -38,8 +39,8 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 			}
 		}
 	}
-	a.Lookup = p.findLookup(a, slices.Concat(guards, terms))
-	var guard, filter []expr.Expr
+	a.Lookup = p.findLookup(a, all)
+	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {
 		switch {
 		case x == nil:
@@ -50,13 +51,13 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 		}
 	}
 	to.Beside = to.Beside || len(guard) > 0
-	to.Filter, err = guarded(guard, filter)
+	to.Filter, err = p.guarded(guard, filter)
 	return a, err
 }
 
 // guarded is a filter behind the conditions of row level security. What is not true ends the evaluation: of a
 // row that is hidden, nothing that the client has written is computed.
-func guarded(guard, filter []expr.Expr) (expr.Expr, error) {
+func (p *Planner) guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(guard) > 0 {
 		x, err := expr.NewAnd(guard...)
 		if err != nil {
@@ -70,7 +71,7 @@ func guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(filter) == 0 {
 		return nil, nil
 	}
-	return expr.NewAnd(filter...)
+	return expr.NewAndWithin(p.Folder.Interrupt, filter)
 }
 
 // findEntries finds a global index of which the terms of a condition give all keys, a unique one if there is one. They stay
@@ -84,7 +85,7 @@ func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 		if given, ok := impliedBy(a.Table, x, terms); !ok || len(given) > 0 {
 			continue
 		}
-		by, over := keyedBy(a.Table, x, terms)
+		by, over := keyedBy(p.Folder.Interrupt, a.Table, x, terms)
 		by.ID, by.Placement = x.Entries, a.Table.EntryTable(x).Placement
 		if x.Unique {
 			by.PrimaryKey = by.PrimaryKey[:len(x.Keys)]
@@ -425,7 +426,7 @@ func (k *keyFinder) in(e *expr.In, term int) ([]keyed, bool) {
 		return nil, false
 	}
 	for i, x := range e.List {
-		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.value(x, x.Type(), column) || !constant(x) {
+		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.value(x, x.Type(), column) || !constant(x) || k.planner.alive() != nil {
 			return nil, false
 		}
 	}

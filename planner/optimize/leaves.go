@@ -93,11 +93,11 @@ func (n *numbered) of(c logical.ColumnID) *leaf {
 	return n.leaf[i]
 }
 
-func (n *numbered) condition(x expr.Expr) condition {
+func (j *joining) condition(x expr.Expr) condition {
 	c := condition{Expr: x}
-	expr.Walk(x, func(e expr.Expr) bool {
+	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
 		if col, ok := e.(*expr.Column); ok {
-			if l := n.of(col.Index); l != nil {
+			if l := j.of(col.Index); l != nil {
 				c.of.add(l.number)
 			}
 		}

@@ -130,7 +130,7 @@ func (j *joining) lockRows(tables []*leaf, drafts leaves, rows *part) (*rowLocki
 		for _, scan := range j.scans[t] {
 			scan.Above, scan.Draft = out.stage, drafts.has(l.number)
 		}
-		where, err := allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !Remote(c.Expr) }))
+		where, err := j.planner.allOf(slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !Remote(c.Expr) }))
 		if err != nil {
 			return nil, err
 		}

@@ -64,7 +64,7 @@ func (j *joining) lookUpKeys(t *logical.Table, left *part, l *leaf, on []conditi
 		}
 		lx, rx := j.equalSides(c, left.of, l.self)
 		if rx != nil {
-			if own, err := expr.MapColumns(rx, func(id logical.ColumnID) int { return id - t.Base }); err == nil {
+			if own, err := expr.MapColumnsWithin(j.planner.Folder.Interrupt, rx, func(id logical.ColumnID) int { return id - t.Base }); err == nil {
 				if column, ok := keyColumn(t.Table, own); ok && !known[column] {
 					known[column] = true
 					keys = append(keys, lookUpKey{c, lx, rx, expr.NewParam(2*outerBase+len(keys), rx.Type())})
@@ -92,7 +92,7 @@ func (j *joining) keyScan(t *logical.Table, l *leaf, keys []lookUpKey) (*plan.Sc
 		}
 		conds = append(conds, condition{Expr: x})
 	}
-	where, err := allOf(conds)
+	where, err := j.planner.allOf(conds)
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +249,7 @@ func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condit
 				conds = append(conds, c)
 			}
 		}
-		where, err := allOf(conds)
+		where, err := j.planner.allOf(conds)
 		if err != nil {
 			return nil, err
 		}
@@ -258,7 +258,7 @@ func (j *joining) indexJoin(kind plan.JoinKind, left *part, l *leaf, on []condit
 			return nil, err
 		}
 		if !finds(scan.Access, array) { // there are few keys, whatever other conditions find
-			among, err := expr.MapColumns(among, func(id logical.ColumnID) int { return id - t.Base })
+			among, err := expr.MapColumnsWithin(j.planner.Folder.Interrupt, among, func(id logical.ColumnID) int { return id - t.Base })
 			if err != nil {
 				return nil, err
 			}

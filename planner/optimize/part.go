@@ -38,17 +38,15 @@ func (p *part) position(c logical.ColumnID) int {
 
 // over gives an expression the positions of the part's columns.
 func (p *part) over(x expr.Expr) (expr.Expr, error) {
-	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
-		if c, ok := e.(*expr.Column); ok {
-			return c.At(p.position(c.Index)), p.planner.alive()
-		}
-		return e, nil
-	})
+	if err := p.planner.alive(); err != nil {
+		return nil, err
+	}
+	return expr.MapColumnsWithin(p.planner.Folder.Interrupt, x, p.position)
 }
 
 // filter drops rows for which conditions do not hold.
 func (p *part) filter(conds []condition) error {
-	cond, err := allOf(conds)
+	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
 		return err
 	}

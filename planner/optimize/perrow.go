@@ -361,7 +361,7 @@ func (p *Planner) overPage(page *logical.Select, columns []expr.Expr) (plan.Stag
 	}
 	q := &logical.Select{From: &logical.Subquery{Base: base, Query: page}, Order: order}
 	for _, x := range columns {
-		x, err := expr.MapColumns(x, func(i int) int { return base + i })
+		x, err := expr.MapColumnsWithin(p.Folder.Interrupt, x, func(i int) int { return base + i })
 		if err != nil {
 			return nil, err
 		}

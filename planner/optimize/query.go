@@ -53,7 +53,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		return nil, err
 	}
 	if l := onlyTable(tree); l != nil && !asksByRow(q) {
-		cond, err := allOf(l.conds)
+		cond, err := p.allOf(l.conds)
 		if err != nil {
 			return nil, err
 		}
@@ -83,7 +83,7 @@ func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
 			return nil, err
 		}
 	}
-	if q, err = q.OverColumns(rows.position); err != nil {
+	if q, err = q.OverColumns(j.planner.Folder.Interrupt, rows.position); err != nil {
 		return nil, err
 	}
 	line := &pipeline{planner: j.planner, q: q, stage: rows.stage, locks: locks}
@@ -106,11 +106,11 @@ func (p *Planner) overTable(q *logical.Select, t *logical.Table, where expr.Expr
 	if t.Base != 0 {
 		own := func(id logical.ColumnID) int { return id - t.Base }
 		var err error
-		if q, err = q.OverColumns(own); err != nil {
+		if q, err = q.OverColumns(p.Folder.Interrupt, own); err != nil {
 			return nil, err
 		}
 		if where != nil {
-			if where, err = expr.MapColumns(where, own); err != nil {
+			if where, err = expr.MapColumnsWithin(p.Folder.Interrupt, where, own); err != nil {
 				return nil, err
 			}
 		}
@@ -192,7 +192,7 @@ func Remote(x expr.Expr) bool {
 	return ok
 }
 
-func allOf(conds []condition) (expr.Expr, error) {
+func (p *Planner) allOf(conds []condition) (expr.Expr, error) {
 	if len(conds) == 0 {
 		return nil, nil
 	}
@@ -200,5 +200,5 @@ func allOf(conds []condition) (expr.Expr, error) {
 	for i, c := range conds {
 		list[i] = c.Expr
 	}
-	return expr.NewAnd(list...)
+	return expr.NewAndWithin(p.Folder.Interrupt, list)
 }

@@ -111,7 +111,7 @@ func newSearch(j *joining, g *group, shortcuts []shortcut) *search {
 // looksAt is about how many rows of a table partitions look at to find those of a relation.
 func (j *joining) looksAt(t *logical.Table, l *leaf) float64 {
 	rows := j.planner.tableRows(t.Table)
-	where, err := allOf(l.conds)
+	where, err := j.planner.allOf(l.conds)
 	if err != nil {
 		return rows
 	}

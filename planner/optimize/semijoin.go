@@ -68,7 +68,7 @@ func (j *joining) semiSide(out *outerJoin, e *logical.Expression, q *logical.Sel
 	if out.right, err = j.subquery(&logical.Subquery{Base: base, Query: q}, false); err != nil || e.Test == nil {
 		return err
 	}
-	test, err := expr.MapColumns(e.Test, func(i int) int { return base + i })
+	test, err := expr.MapColumnsWithin(j.planner.Folder.Interrupt, e.Test, func(i int) int { return base + i })
 	if err != nil {
 		return err
 	}

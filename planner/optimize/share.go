@@ -62,7 +62,7 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 // onRow is a condition over the columns of one table, by position. It is known where a row of the table decides it.
 func (p *Planner) onRow(t *catalog.Table, base logical.ColumnID, x expr.Expr) (out expr.Expr, known bool, err error) {
 	known = expr.VolatilityOf(x) == expr.Immutable && !expr.HasSubquery(x)
-	out, err = expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+	out, err = expr.RewriteWithin(p.Folder.Interrupt, x, func(e expr.Expr) (expr.Expr, error) {
 		switch e := e.(type) {
 		case *expr.Column:
 			known = known && e.Index-base < len(t.Columns)

@@ -276,7 +276,7 @@ func (j *joining) resolve(x expr.Expr) (expr.Expr, error) {
 	if len(j.columns) == 0 && len(j.params) == 0 {
 		return x, nil
 	}
-	return expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+	return expr.RewriteWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) (expr.Expr, error) {
 		var meant expr.Expr
 		switch e := e.(type) {
 		case *expr.Column:

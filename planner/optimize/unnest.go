@@ -27,7 +27,7 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 	if err != nil {
 		return nil, err
 	}
-	test, err := expr.Rewrite(c.Expr, func(x expr.Expr) (expr.Expr, error) {
+	test, err := expr.RewriteWithin(j.planner.Folder.Interrupt, c.Expr, func(x expr.Expr) (expr.Expr, error) {
 		if _, ok := x.(*expr.Subquery); ok {
 			return result, nil
 		}
@@ -132,7 +132,7 @@ func (g *grouped) value(x expr.Expr) (expr.Expr, error) {
 		}
 		column := g.column(len(g.Query.Groups) + c.Index)
 		if a := g.Query.Aggregates[c.Index]; counts(a) {
-			return expr.NewCoalesce(column, expr.NewConst(datum.NewInt(0), a.Typ))
+			return expr.NewCoalesce(nil, column, expr.NewConst(datum.NewInt(0), a.Typ))
 		}
 		return column, nil
 	})
