@@ -1,9 +1,15 @@
 package planner
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/memory"
 )
 
 // TestLongKeys: no way of writing makes a key of more than 16 kB. Asking for one is no error.
@@ -45,5 +51,72 @@ func TestConstraintsTakeMemory(t *testing.T) {
 	}
 	if err := run("UPDATE wide SET u = id"); sqlState(err) != pgerror.OutOfMemory {
 		t.Errorf("the wide table: %v", err)
+	}
+}
+
+// checking are partitions that count the objects which evaluations in snapshots have them compare.
+type checking struct {
+	execute.Partitions
+	objects *atomic.Int64
+}
+
+func (p checking) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+	s, err := p.Partitions.Snapshot(ctx, parts)
+	return checkingSnapshot{s, p.objects}, err
+}
+
+type checkingSnapshot struct {
+	execute.Snapshot
+	objects *atomic.Int64
+}
+
+func (s checkingSnapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+	if e.View.Checks != nil {
+		s.objects.Add(int64(len(e.View.Checks.Effects)))
+	}
+	return s.Snapshot.Evaluate(ctx, p, e)
+}
+
+// What a transaction has read is compared once by a statement that asks a partition in many pieces.
+func TestManyKeysAreComparedOnce(t *testing.T) {
+	const rows = 5000
+	w, compared := memory.New(1), new(atomic.Int64)
+	deps := w.Dependencies()
+	deps.Partitions = checking{w, compared}
+	x, err := execute.New(execute.Config{}, deps)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := New(Config{}, Dependencies{Executor: x, Catalog: w, Policies: w})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, other := connect(t, b, nil), connect(t, b, nil)
+	defer c.s.Close()
+	defer other.s.Close()
+	run := func(c *client, sql string) {
+		t.Helper()
+		if err := c.query(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	many := "id = ANY ('{" + numbered(rows, "@", ",") + "}')"
+	read, write := "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM t WHERE id = 0; SELECT n FROM t WHERE "+many, "UPDATE t SET n = 1 WHERE "+many
+	run(c, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES "+numbered(rows+1, "(#, 0)", ","))
+	run(c, read)
+	compared.Store(0)
+	if run(c, write); compared.Load() < rows || compared.Load() > rows+1 {
+		t.Errorf("%d objects were compared", compared.Load())
+	}
+	for _, changed := range []string{"0", "1"} { // beside the keys, and in their first piece
+		run(c, "ROLLBACK; "+read)
+		run(other, "UPDATE t SET n = n + 7 WHERE id = "+changed)
+		err := c.query(t.Context(), write)
+		if err == nil {
+			err = c.query(t.Context(), "SELECT n FROM t WHERE id = 2")
+		}
+		if err == nil || sqlState(err) != "40001" {
+			t.Errorf("row %s has changed: %v", changed, err)
+		}
 	}
 }

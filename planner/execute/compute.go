@@ -110,7 +110,10 @@ func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []c
 		if err := w.place(ctx); err != nil {
 			return nil, nil, false, err
 		}
-		groups = w.bounded(w.groups(nil, maxLockTargets))
+		if groups, err = w.groups(ctx, nil, maxLockTargets); err != nil {
+			return nil, nil, false, err
+		}
+		groups = w.bounded(groups)
 		w.f.asked(w.table, w.items, groups)
 	}
 	if answers, err = w.ask(ctx, groups); err != nil {
@@ -121,6 +124,8 @@ func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []c
 		switch {
 		case a.err != nil:
 			return nil, nil, false, a.err
+		case i > 0 && ctx.Err() != nil:
+			return nil, nil, false, context.Cause(ctx)
 		case a.got.Conflict != nil:
 			return nil, nil, false, w.tx.conflict(a.got.Conflict)
 		case a.got.Refusal != nil:
@@ -158,12 +163,12 @@ func (w *writing) bounded(groups []group) []group {
 		for n, i := range g.at {
 			row := len(w.items[i].Row)
 			if n > from && size+row > maxComputeBytes {
-				out = append(out, group{part: g.part, at: g.at[from:n:n]})
+				out = append(out, group{part: g.part, at: g.at[from:n:n], more: true})
 				from, size = n, 0
 			}
 			size += row
 		}
-		out = append(out, group{part: g.part, at: g.at[from:]})
+		out = append(out, group{part: g.part, at: g.at[from:], more: g.more})
 	}
 	return out
 }
@@ -176,8 +181,11 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 	w.evaluation.locks = command.LockGrant{}
 	requests := make([]*command.Evaluate, len(groups))
 	for i, g := range groups {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 		var err error
-		if requests[i], err = w.request(g); err != nil {
+		if requests[i], err = w.request(ctx, g); err != nil {
 			return nil, err
 		}
 	}
@@ -250,8 +258,8 @@ func (w *writing) lockFound(ctx context.Context, answers []computed) (again bool
 }
 
 // request is what one partition is asked.
-func (w *writing) request(g group) (*command.Evaluate, error) {
-	cmd, err := w.part(g)
+func (w *writing) request(ctx context.Context, g group) (*command.Evaluate, error) {
+	cmd, err := w.part(ctx, g)
 	if err != nil {
 		return nil, err
 	}
@@ -267,7 +275,7 @@ func (w *writing) request(g group) (*command.Evaluate, error) {
 	for i := range cmd.Targets {
 		cmd.Targets[i].Unsure = false // it tells which are absent; nothing takes effect
 	}
-	e.View = w.tx.viewOf(g.part, cmd.Targets)
+	e.View = w.tx.viewOf(g, cmd.Targets)
 	return e, nil
 }
 
@@ -317,6 +325,9 @@ func (w *writing) hold(ctx context.Context, got *command.Evaluation) error {
 func (w *writing) adopt(ctx context.Context, groups []group, answers []computed) error {
 	items := make(map[object.ID]*item, len(w.items))
 	for i := range w.items {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
 		items[w.items[i].ID] = &w.items[i]
 	}
 	for i := range answers {
@@ -370,7 +381,9 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 
 // noteAnswer tells the transaction what a partition has read.
 func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.ID]*item) error {
-	w.tx.told(a.group.part, &a.got.Changes)
+	if !a.group.more {
+		w.tx.told(a.group.part, &a.got.Changes)
+	}
 	for n := range a.got.Effects {
 		if err := look(ctx, n); err != nil {
 			return err
@@ -389,7 +402,10 @@ func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.
 		}
 	}
 	if w.spans == nil {
-		for _, n := range a.got.Result.Absent {
+		for k, n := range a.got.Result.Absent {
+			if err := look(ctx, k); err != nil {
+				return err
+			}
 			if it := &w.items[a.group.at[n]]; !it.nowhere {
 				if err := w.tx.noteRead(w.table, it, 0, command.Used{}); err != nil {
 					return err

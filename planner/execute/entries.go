@@ -159,7 +159,9 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	}
 	slices.Sort(ids)
 	w := &writing{}
-	w.prepare(e, n.of, kind, &plan.Program{}, ids)
+	if err := w.prepare(ctx, e, n.of, kind, &plan.Program{}, ids); err != nil {
+		return err
+	}
 	w.bars = kind == command.Delete // who builds the index may be about to create the entry of the row as it was
 	for i, id := range ids {
 		if kind == command.Create {
@@ -217,7 +219,9 @@ func (e *Execution) find(ctx context.Context, t *catalog.Table, columns []int, i
 	program := keyAnd(t, columns)
 	r := &keyRows{}
 	defer r.Close()
-	r.begin(e.x, e.facts, e.tx, t, ids)
+	if err := r.begin(ctx, e.x, e.facts, e.tx, t, ids); err != nil {
+		return nil, err
+	}
 	r.read = command.Read{Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&program), Limit: -1, ChunkBytes: e.x.cfg.ChunkBytes}
 	r.width, r.held = len(program.Project), &e.held
 	if mode != 0 {

@@ -58,7 +58,14 @@ func unknownEffect(ctx context.Context, err error) error {
 
 // sorted sorts values, until ctx ends: those of a hundred thousand rows take tens of milliseconds.
 func sorted[T any](ctx context.Context, values iter.Seq[T], compare func(a, b T) int) ([]T, error) {
-	list, steps, err := slices.Collect(values), 0, error(nil)
+	var list []T
+	steps, err := 0, error(nil)
+	for v := range values {
+		if err := look(ctx, len(list)); err != nil {
+			return nil, err
+		}
+		list = append(list, v)
+	}
 	slices.SortFunc(list, func(a, b T) int {
 		if steps++; err == nil {
 			err = look(ctx, steps)

@@ -148,12 +148,15 @@ func (e *Execution) accessFacts(ctx context.Context, a *plan.Access, alone bool)
 
 func (e *Execution) locateFacts(ctx context.Context, t *catalog.Table, ids []object.ID) error {
 	var j job
-	j.begin(e.x, e.facts, e.tx, t, ids)
+	if err := j.begin(ctx, e.x, e.facts, e.tx, t, ids); err != nil {
+		return err
+	}
 	if err := j.locate(ctx); err != nil {
 		return err
 	}
-	e.facts.asked(t, j.items, j.groups(nil, len(ids)))
-	return nil
+	groups, err := j.groups(ctx, nil, len(ids))
+	e.facts.asked(t, j.items, groups)
+	return err
 }
 
 // insertFacts computes the rows of an INSERT of values, if that can be done

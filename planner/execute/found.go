@@ -49,7 +49,10 @@ func (in *insertion) foundAtOnce(ctx context.Context) (done bool, err error) {
 		it.part, it.from = c.part, plan.FromOracle
 		assignments[i] = catalog.Assignment{ID: it.ID, Partition: c.part, Origin: *c.origin}
 	}
-	groups := in.groups(nil, len(in.items))
+	groups, err := in.groups(ctx, nil, len(in.items))
+	if err != nil {
+		return false, err
+	}
 	parts, err := in.shares(ctx, groups)
 	if err != nil {
 		return false, err

@@ -1,8 +1,10 @@
 package execute
 
 import (
+	"context"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -12,6 +14,7 @@ import (
 type group struct {
 	part object.PartitionID
 	at   []int
+	more bool // another group of the partition follows
 }
 
 // maxReadTargets bounds the objects that one read names, so that it fits in a
@@ -23,43 +26,44 @@ const maxLockTargets = 1024
 
 // groups sorts the items that are not done by partition, ascending; within one
 // they keep their order. A group has at most most items.
-func (j *job) groups(into []group, most int) []group {
+func (j *job) groups(ctx context.Context, into []group, most int) ([]group, error) {
 	into = into[:0]
-	var at []int
-	for i := range j.items {
-		if !j.items[i].done {
-			if at == nil {
-				at = make([]int, 0, len(j.items)-i)
-			}
-			at = append(at, i)
-		}
-	}
-	j.sortByPartition(at)
+	at, err := j.byPartition(ctx)
 	for len(at) > 0 {
-		n := 1
-		for n < len(at) && n < most && j.items[at[n]].part == j.items[at[0]].part {
-			n++
-		}
-		into = append(into, group{part: j.items[at[0]].part, at: at[:n:n]})
+		part := j.items[at[0]].part
+		n := sort.Search(min(len(at), most), func(n int) bool { return j.items[at[n]].part != part })
+		into = append(into, group{part: part, at: at[:n:n], more: n < len(at) && j.items[at[n]].part == part})
 		at = at[n:]
 	}
-	return into
+	return into, err
 }
 
-// sortByPartition sorts indexes of items, and leaves those of one partition in their order.
-func (j *job) sortByPartition(at []int) {
+// byPartition sorts the indexes of the items that are not done, and leaves those of one partition in their order.
+func (j *job) byPartition(ctx context.Context) ([]int, error) {
 	const few = 256
-	if len(at) <= few {
+	at := make([]int, 0, len(j.items))
+	if len(j.items) <= few {
+		for i := range j.items {
+			if !j.items[i].done {
+				at = append(at, i)
+			}
+		}
 		slices.SortStableFunc(at, func(a, b int) int { return int(j.items[a].part) - int(j.items[b].part) })
-		return
+		return at, nil
 	}
 	of := map[object.PartitionID][]int{}
-	for _, i := range at {
-		of[j.items[i].part] = append(of[j.items[i].part], i)
+	for i := range j.items {
+		if err := look(ctx, i); err != nil {
+			return nil, err
+		}
+		if it := &j.items[i]; !it.done {
+			of[it.part] = append(of[it.part], i)
+		}
 	}
 	for _, p := range slices.Sorted(maps.Keys(of)) {
-		at = at[copy(at, of[p]):]
+		at = append(at, of[p]...)
 	}
+	return at, nil
 }
 
 // partsOf lists the partitions of groups, each once.

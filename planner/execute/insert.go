@@ -137,9 +137,14 @@ func (in *insertion) prepareCreate(ctx context.Context) error {
 	for i := range in.made {
 		ids[i] = in.made[i].ID
 	}
-	in.prepare(e, n.Table, command.Create, &n.Program, ids)
+	if err := in.prepare(ctx, e, n.Table, command.Create, &n.Program, ids); err != nil {
+		return err
+	}
 	in.cmd.Conflict = n.Conflict
 	for i := range in.items {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
 		in.items[i].Row = in.made[i].Row
 	}
 	if !n.Table.Placement.Static {
@@ -162,7 +167,10 @@ func (in *insertion) createNew(ctx context.Context) error {
 	if err := in.place(ctx); err != nil {
 		return err
 	}
-	groups := in.groups(nil, maxLockTargets)
+	groups, err := in.groups(ctx, nil, maxLockTargets)
+	if err != nil {
+		return err
+	}
 	in.f.asked(in.table, in.items, groups)
 	if _, err := in.lockGroups(ctx, groups, in.cmd.Kind.WriteLock(), command.LockWaits); err != nil {
 		return err

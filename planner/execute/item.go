@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -66,11 +67,14 @@ type job struct {
 }
 
 // begin sets the job up for these ids.
-func (j *job) begin(x *Executor, f *facts, tx *Transaction, t *catalog.Table, ids []object.ID) {
+func (j *job) begin(stop expr.Interrupter, x *Executor, f *facts, tx *Transaction, t *catalog.Table, ids []object.ID) error {
 	j.x, j.f, j.tx, j.table, j.snap = x, f, tx, t, x.deps.Catalog.Catalog()
 	j.wait = waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
 	j.makeItems(len(ids))
 	for i, id := range ids {
+		if i%256 == 255 && stop != nil && stop.Err() != nil {
+			return stop.Err()
+		}
 		j.items[i] = item{Target: command.Target{ID: id}, rank: i}
 		if tx != nil {
 			if o, own := tx.print.Own(id); own {
@@ -79,6 +83,7 @@ func (j *job) begin(x *Executor, f *facts, tx *Transaction, t *catalog.Table, id
 			}
 		}
 	}
+	return nil
 }
 
 func (j *job) makeItems(n int) {

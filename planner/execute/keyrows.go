@@ -135,8 +135,8 @@ func (r *keyRows) ask(ctx context.Context) (again bool, err error) {
 		if r.lock != nil {
 			most = maxLockTargets
 		}
-		if r.groups = r.job.groups(r.groups, most); ctx.Err() != nil {
-			return false, context.Cause(ctx)
+		if r.groups, err = r.job.groups(ctx, r.groups, most); err != nil {
+			return false, err
 		}
 		r.answers = make([]answer, len(r.groups))
 	}
@@ -149,6 +149,8 @@ func (r *keyRows) ask(ctx context.Context) (again bool, err error) {
 		switch {
 		case a.err != nil:
 			return false, a.err
+		case i > 0 && ctx.Err() != nil:
+			return false, context.Cause(ctx)
 		case a.chunk.Conflict != nil:
 			return false, r.tx.conflict(a.chunk.Conflict)
 		case a.chunk.Refusal != nil:
@@ -180,7 +182,7 @@ func (r *keyRows) send(ctx context.Context) error {
 		r.read.Targets = r.targets(room, r.groups[0])
 		a := answer{group: r.groups[0]}
 		if r.tx != nil {
-			r.read.View = r.tx.viewOf(a.group.part, r.read.Targets)
+			r.read.View = r.tx.viewOf(a.group, r.read.Targets)
 		}
 		if r.lock != nil {
 			return r.sendLocking(ctx, a)
@@ -239,7 +241,7 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 		read.Targets = room[begin:len(room):len(room)]
 		read.Context.Seed = seedFor(read.Context.Seed, g.part)
 		if r.tx != nil {
-			read.View = r.tx.viewOf(g.part, read.Targets)
+			read.View = r.tx.viewOf(g, read.Targets)
 		}
 		slots <- struct{}{}
 		wait.Add(1)
@@ -325,7 +327,9 @@ func (r *keyRows) noteReads(ctx context.Context) error {
 		if len(a.chunk.Revisions) != len(a.group.at) {
 			return internalError("partition %d told %d revisions of %d objects", a.group.part, len(a.chunk.Revisions), len(a.group.at))
 		}
-		r.tx.told(a.group.part, &a.chunk.Changes)
+		if !a.group.more {
+			r.tx.told(a.group.part, &a.chunk.Changes)
+		}
 		for n, k := range a.group.at {
 			if err := look(ctx, n); err != nil {
 				return err

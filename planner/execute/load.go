@@ -320,7 +320,9 @@ func (l *loading) createTaken(ctx context.Context, i int, rows []spilled.Row, oc
 		return nil
 	}
 	w := &writing{}
-	w.prepare(e, t, command.Create, &plan.Program{}, ids)
+	if err := w.prepare(ctx, e, t, command.Create, &plan.Program{}, ids); err != nil {
+		return err
+	}
 	for n, row := range taken {
 		w.items[n].Row = row.Row
 	}

@@ -331,11 +331,17 @@ func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Tabl
 		return nil, nil
 	}
 	var j job
-	j.begin(t.x, f, t, table, ids)
+	if err := j.begin(ctx, t.x, f, t, table, ids); err != nil {
+		return nil, err
+	}
 	if err := j.locate(ctx); err != nil {
 		return nil, err
 	}
-	return j.lockGroups(ctx, j.groups(nil, maxLockTargets), mode, wait)
+	groups, err := j.groups(ctx, nil, maxLockTargets)
+	if err != nil {
+		return nil, err
+	}
+	return j.lockGroups(ctx, groups, mode, wait)
 }
 
 func errNoWait(table string) *pgerror.Error {

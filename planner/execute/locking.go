@@ -244,7 +244,9 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 	held := memory.Hold{Account: e.settings.Memory}
 	defer held.Release()
 	k := &keyRows{read: read, width: width, lock: lock, held: &held}
-	k.begin(e.x, e.facts, tx, s.Table, ids)
+	if err := k.begin(ctx, e.x, e.facts, tx, s.Table, ids); err != nil {
+		return nil, err
+	}
 	defer k.Close()
 	found := make(map[object.ID][]datum.Datum, len(ids))
 	for {

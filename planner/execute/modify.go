@@ -33,7 +33,9 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
 	w := &writing{spans: objects.Spans}
 	w.yields = e.tx != nil && e.tx.opts.ReadCommitted && e.depth == 0 // a foreign key must reach all rows
-	w.prepare(e, m.Table, m.Kind, &m.Program, objects.IDs)
+	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
+		return err
+	}
 	w.updates.matter = m.Kind == command.Update && e.x.replaces(m.Table, m.Program.Set)
 	if e.tx == nil && returnsKeys(m, &objects, w.updates.matter) {
 		w.cmd.Program, w.output.key = returnKeys(m.Program.Program, m.Table), len(m.Table.PrimaryKey)

@@ -29,7 +29,9 @@ func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 // write changes the objects that were found.
 func (found *foundRows) write(ctx context.Context) error {
 	e, m, w := found.e, found.m, &writing{}
-	w.prepare(e, m.Table, m.Kind, &m.Program, found.ids)
+	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, found.ids); err != nil {
+		return err
+	}
 	if m.Kind == command.Update { // the object exists, so its row is updated from the new one
 		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
 		w.updates.matter = e.x.replaces(m.Table, m.Program.Set)

@@ -162,7 +162,9 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 			return operator.None{}, nil
 		}
 		r := &keyRows{read: read, width: len(p.Project)}
-		r.begin(s.e.x, s.e.facts, nil, t, objects.IDs)
+		if err := r.begin(s.e.env.Interrupt, s.e.x, s.e.facts, nil, t, objects.IDs); err != nil {
+			return nil, err
+		}
 		return r, nil
 	}
 	read.Spans = objects.Spans

@@ -281,7 +281,9 @@ func (j *job) existing(ctx context.Context, ids []object.ID) (map[object.ID]bool
 	r := &keyRows{width: len(p.Project), read: command.Read{
 		Table: j.table.ID, Schema: j.table.Version, Program: command.EncodeProgram(&p), Limit: -1, ChunkBytes: j.x.cfg.ChunkBytes,
 	}}
-	r.begin(j.x, j.f, j.tx, j.table, ids)
+	if err := r.begin(ctx, j.x, j.f, j.tx, j.table, ids); err != nil {
+		return nil, err
+	}
 	defer r.Close()
 	exist := make(map[object.ID]bool, len(ids))
 	for {

@@ -54,7 +54,9 @@ func (t *Transaction) propose(ctx context.Context, f *facts, objects []*footprin
 		b.objects = append(b.objects, o)
 	}
 	for _, b := range p.tables {
-		b.begin(t.x, f, nil, t.print.Table(b.objects[0].ID.Table()), nil)
+		if err := b.begin(ctx, t.x, f, nil, t.print.Table(b.objects[0].ID.Table()), nil); err != nil {
+			return nil, err
+		}
 		b.makeItems(len(b.objects))
 		for i, o := range b.objects {
 			if err := look(ctx, i); err != nil {

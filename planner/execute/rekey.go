@@ -57,7 +57,9 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 		return command.DuplicateKey(t, twice.Values, e.env.Format)
 	}
 	w := &writing{}
-	w.prepare(e, t, command.Delete, &plan.Program{}, r.gone)
+	if err := w.prepare(ctx, e, t, command.Delete, &plan.Program{}, r.gone); err != nil {
+		return err
+	}
 	if err := w.run(ctx); err != nil {
 		return err
 	}

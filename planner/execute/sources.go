@@ -88,7 +88,9 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		if r.x != nil { // two scans in one statement
 			r = new(keyRows)
 		}
-		r.begin(e.x, e.facts, e.tx, s.Table, objects.IDs)
+		if err := r.begin(e.env.Interrupt, e.x, e.facts, e.tx, s.Table, objects.IDs); err != nil {
+			return nil, err
+		}
 		r.read, r.width, r.held = read, s.Columns, &e.held
 		return r, nil
 	case len(objects.Spans) == 0:

@@ -42,7 +42,7 @@ func (w *writing) shares(ctx context.Context, groups []group) ([]command.Share, 
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		cmd, err := w.part(g)
+		cmd, err := w.part(ctx, g)
 		if err != nil {
 			return nil, err
 		}

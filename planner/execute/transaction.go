@@ -298,12 +298,16 @@ func (t *Transaction) full() error {
 	return nil
 }
 
-// viewOf is what a read of single objects in a partition sees, and checks.
-func (t *Transaction) viewOf(p object.PartitionID, targets []command.Target) command.View {
-	v := command.View{Overlay: t.print.OverlayOf(targets)}
-	if !t.opts.ReadCommitted {
-		v.Track = true
-		v.Checks, v.Since = t.print.ViewOf(p, targets)
+// viewOf is what a read of a group's objects sees, and checks. The groups of a partition are read from one snapshot, so
+// the last one checks for all.
+func (t *Transaction) viewOf(g group, targets []command.Target) command.View {
+	v := command.View{Overlay: t.print.OverlayOf(targets), Track: !t.opts.ReadCommitted}
+	switch {
+	case !v.Track:
+	case g.more:
+		t.print.Due(g.part, targets)
+	default:
+		v.Checks, v.Since = t.print.ViewOf(g.part, targets)
 	}
 	return v
 }

@@ -48,10 +48,10 @@ type placer interface {
 }
 
 // prepare makes the write of a table's objects ready, by their ids or, where the caller sets spans, by these.
-func (w *writing) prepare(e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.Program, ids []object.ID) {
-	w.begin(e.x, e.facts, e.tx, t, ids)
+func (w *writing) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.Program, ids []object.ID) error {
 	w.lockTime, w.output.held = e.settings.LockTimeout, &e.held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Program: p.Encoded, Context: e.context(p)}
+	return w.begin(ctx, e.x, e.facts, e.tx, t, ids)
 }
 
 // finish does what comes behind a write that was carried out. others are rows that the statement has changed by
@@ -95,17 +95,17 @@ func (w *writing) run(ctx context.Context) error {
 		if err := w.pin(ctx); err != nil {
 			return err
 		}
+		var err error
 		if len(w.items) == 1 {
 			if w.items[0].done {
 				return nil
 			}
 			w.oneGroup[0] = group{part: w.items[0].part, at: zeroIndex[:]}
 			groups = w.oneGroup[:]
-		} else if groups = w.groups(groups, len(w.items)); len(groups) == 0 {
-			return nil
+		} else if groups, err = w.groups(ctx, groups, len(w.items)); len(groups) == 0 {
+			return err
 		}
 		w.f.asked(w.table, w.items, groups)
-		var err error
 		if len(groups) == 1 && w.certain() {
 			err = w.writePart(ctx, groups[0])
 		} else {
@@ -160,6 +160,9 @@ func (w *writing) place(ctx context.Context) error {
 	missing := 0
 	var old []int
 	for i := range w.items {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
 		it := &w.items[i]
 		if it.done || it.part != 0 && !it.doubt {
 			continue
@@ -219,6 +222,9 @@ func (w *writing) pin(ctx context.Context) error {
 	var nowhere []int
 	live := false
 	for i := range w.items {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
 		if w.items[i].nowhere {
 			nowhere = append(nowhere, i)
 		} else if !w.items[i].done {
@@ -258,7 +264,7 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 		w.oneTarget[0] = w.items[0].Target
 		cmd.Targets = w.oneTarget[:]
 	} else {
-		part, err := w.part(g)
+		part, err := w.part(ctx, g)
 		if err != nil {
 			return err
 		}
@@ -281,15 +287,19 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 }
 
 // part is the command for one partition of several, or for several objects.
-func (w *writing) part(g group) (*command.Write, error) {
+func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
 	part := w.cmd
 	part.Context.Seed = seedFor(w.cmd.Context.Seed, g.part)
 	if part.Spans = w.spans; w.spans != nil {
 		return &part, nil
 	}
 	part.Context.Seed += uint64(g.at[0]) // a partition may be asked in pieces
-	part.Targets = w.targets(make([]command.Target, 0, len(g.at)), g)
+	part.Targets = make([]command.Target, len(g.at))
 	for n, i := range g.at {
+		if err := look(ctx, n); err != nil {
+			return nil, err
+		}
+		part.Targets[n] = w.items[i].Target
 		// Nothing may be done to the others where one is not where it is believed to be.
 		part.Targets[n].Unsure = w.cmd.Kind != command.Create && w.items[i].from == plan.FromCache && !w.items[i].own
 	}

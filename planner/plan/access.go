@@ -370,7 +370,7 @@ func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 // keys evaluates the possible values of a column, as parts of keys; those that it cannot
 // have are left out.
 func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
-	var out [][]byte
+	out := make([][]byte, 0, len(v.Exprs))
 	err := r.each(v, t, func(key []byte, ok bool) {
 		if ok {
 			out = append(out, key)

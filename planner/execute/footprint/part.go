@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -32,7 +34,7 @@ func (f *Footprint) AddRange(r *Range, whole bool) bool {
 // question is a hash of what was asked: sameQuestion is true only of ranges that have the same. It does not change
 // when the range is extended.
 func (r *Range) question() uint64 {
-	h := datum.Hash(r.Context.Seed, datum.NewBytes(r.Program))
+	h := r.Context.Seed ^ xxhash.Sum64(r.Program)
 	if len(r.Spans) > 0 {
 		h = datum.Hash(h, datum.NewText(string(r.Spans[0].Start)))
 	}

@@ -169,13 +169,18 @@ func (r *Range) meets(id object.ID) bool {
 // ViewOf is what a read of single objects in a partition has compared in the state that it sees, and since when it asks for
 // changes.
 func (f *Footprint) ViewOf(p object.PartitionID, targets []command.Target) (*command.Part, command.Since) {
+	f.Due(p, targets)
+	return f.view(f.readsIn(p), fewReads)
+}
+
+// Due has the next view of a partition compare those of some objects that were read before.
+func (f *Footprint) Due(p object.PartitionID, targets []command.Target) {
 	in := f.readsIn(p)
 	for i := range targets {
 		if o := f.objects[targets[i].ID]; o != nil && o.in == in {
 			in.objectDue(o)
 		}
 	}
-	return f.view(in, fewReads)
 }
 
 // RangeView is ViewOf for a read of ranges. objects says that Read will be told of those in them.
@@ -192,6 +197,7 @@ func (f *Footprint) view(in *reads, most int) (*command.Part, command.Since) {
 	for _, r := range ranges {
 		b.add(r)
 	}
+	b.part.Effects = slices.Grow(b.part.Effects, len(objects))
 	for _, o := range objects {
 		b.effect(command.Effect{Target: command.Target{ID: o.ID, Version: o.Version, Arriving: o.Arriving}, Revision: o.Revision, Used: o.checkedFor()})
 	}

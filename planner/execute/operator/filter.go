@@ -25,9 +25,12 @@ type valuesRows struct {
 	row    []datum.Datum
 }
 
-func (r *valuesRows) Next(context.Context) ([]datum.Datum, bool, error) {
+func (r *valuesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if len(r.rows) == 0 {
 		return nil, false, nil
+	}
+	if len(r.rows)%256 == 0 && ctx.Err() != nil {
+		return nil, false, context.Cause(ctx)
 	}
 	r.values.Release()
 	r.env.Row = nil
