@@ -1,0 +1,289 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// stopwatch is a context that notes the longest step of one thread: its processor time between two looks.
+type stopwatch struct {
+	context.Context
+	thread  int
+	next    atomic.Int64 // before this time, in Unix nanoseconds, a look is not noted: that would take most of the time
+	last    look
+	longest struct {
+		took     time.Duration
+		from, to look
+	}
+}
+
+type look struct {
+	at    time.Duration
+	stack [6]uintptr
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
+	return time.Duration(t.Nano())
+}
+
+func (w *stopwatch) Err() error {
+	if time.Now().UnixNano() < w.next.Load() || unix.Gettid() != w.thread {
+		return nil
+	}
+	w.next.Store(time.Now().Add(100 * time.Microsecond).UnixNano())
+	now := look{at: threadTime()}
+	runtime.Callers(2, now.stack[:])
+	if took := now.at - w.last.at; took > w.longest.took {
+		w.longest.took, w.longest.from, w.longest.to = took, w.last, now
+	}
+	w.last = now
+	return nil
+}
+
+func (w *stopwatch) Spend(int64) error { return w.Err() }
+
+// pause ends a step. The next one begins when resume is called.
+func (w *stopwatch) pause() (resume func()) {
+	if unix.Gettid() != w.thread {
+		return func() {}
+	}
+	_ = w.Err()
+	w.next.Store(math.MaxInt64)
+	return func() {
+		w.next.Store(0)
+		w.last.at = threadTime()
+	}
+}
+
+func (l look) String() string {
+	var names []string
+	for frames, more := runtime.CallersFrames(l.stack[:]), true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		names = append(names, fmt.Sprintf("%s:%d", f.File[strings.LastIndexByte(f.File, '/')+1:], f.Line))
+	}
+	return strings.Join(names, " < ")
+}
+
+// untimed are partitions whose time does not count: those in memory heed no context.
+type untimed struct {
+	execute.Partitions
+	w *stopwatch
+}
+
+func (p untimed) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+	defer p.w.pause()()
+	return p.Partitions.Read(ctx, id, r)
+}
+
+func (p untimed) Write(ctx context.Context, id object.PartitionID, w *command.Write) (*command.Result, error) {
+	defer p.w.pause()()
+	return p.Partitions.Write(ctx, id, w)
+}
+
+func (p untimed) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+	defer p.w.pause()()
+	return p.Partitions.Evaluate(ctx, id, e)
+}
+
+func (p untimed) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
+	defer p.w.pause()()
+	return p.Partitions.Transact(ctx, t)
+}
+
+func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID) (execute.Snapshot, error) {
+	s, err := p.Partitions.Snapshot(ctx, parts)
+	return untimedSnapshot{s, p.w}, err
+}
+
+type untimedSnapshot struct {
+	execute.Snapshot
+	w *stopwatch
+}
+
+func (s untimedSnapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
+	defer s.w.pause()()
+	return s.Snapshot.Read(ctx, id, r)
+}
+
+func (s untimedSnapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
+	defer s.w.pause()()
+	return s.Snapshot.Evaluate(ctx, id, e)
+}
+
+func (p untimed) Validate(ctx context.Context, id object.PartitionID, v *command.Validate) (*command.Validation, error) {
+	defer p.w.pause()()
+	return p.Partitions.Validate(ctx, id, v)
+}
+
+// encoder writes rows as the protocol does.
+type encoder struct {
+	columns []session.Column
+	format  func() *datum.Format
+	f       *datum.Format
+}
+
+func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.format(); return nil }
+
+func (e *encoder) Row(values []datum.Datum) error {
+	for i, v := range values {
+		text := datum.AppendTextLong(make([]byte, 0, v.LeastBytes()), v, e.columns[i].Type, e.f, e.f.Meter)
+		if err := datum.Spent(e.f.Meter, len(text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// largeStatement is a simple query, or a statement with the text of its one parameter. In both, «n|item|separator»
+// stands for a numbered list.
+type largeStatement struct{ name, sql, param string }
+
+func expand(text string) string {
+	before, rest, found := strings.Cut(text, "«")
+	if !found {
+		return text
+	}
+	list, after, _ := strings.Cut(rest, "»")
+	parts, n := strings.SplitN(list, "|", 3), 0
+	_, _ = fmt.Sscan(parts[0], &n)
+	items := make([]string, n)
+	for i := range items {
+		if items[i] = parts[1]; strings.Contains(parts[1], "#") {
+			items[i] = strings.ReplaceAll(parts[1], "#", fmt.Sprint(i))
+		}
+	}
+	return before + strings.Join(items, parts[2]) + expand(after)
+}
+
+// run executes the statement in a new database. The collector rests meanwhile, since it has goroutines help it.
+func (l largeStatement) run(b *testing.B) (*stopwatch, error) {
+	w, world := &stopwatch{Context: context.Background()}, memory.New(4)
+	deps := world.Dependencies()
+	deps.Partitions = untimed{world, w}
+	x, err := execute.New(execute.Config{}, deps)
+	if err != nil {
+		b.Fatal(err)
+	}
+	backend, err := New(Config{}, Dependencies{Executor: x, Catalog: world, Policies: world})
+	if err != nil {
+		b.Fatal(err)
+	}
+	c := connect(b, backend, nil)
+	defer c.s.Close()
+	if err := c.query(b.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb, a int[]); INSERT INTO t VALUES (-1, 1)"); err != nil {
+		b.Fatal(err)
+	}
+	runtime.GC()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	w.thread, w.last.at = unix.Gettid(), threadTime()
+	err = l.send(w, c.s)
+	_ = c.s.Sync(w, err != nil)
+	_ = w.Err()
+	return w, err
+}
+
+func (l largeStatement) send(w *stopwatch, s session.Session) error {
+	sink := &encoder{format: s.Format}
+	if l.param == "" {
+		texts, err := s.Split(w, l.sql)
+		for i := 0; err == nil && i < len(texts); i++ {
+			_, err = s.Query(w, texts[i], i, len(texts), sink)
+		}
+		return err
+	}
+	if err := s.Parse(w, "", l.sql, nil); err != nil {
+		return err
+	}
+	about, _ := s.Statement("")
+	format := *s.Format()
+	format.Meter = w
+	value, err := datum.ParseText(l.param, about.Params[0], &format)
+	if _ = w.Err(); err != nil {
+		return err
+	}
+	if err := s.Bind(w, "", "", []datum.Datum{value}, nil); err != nil {
+		return err
+	}
+	_ = sink.Columns(about.Columns)
+	_, err = s.Execute(w, "", 0, true, sink)
+	return err
+}
+
+// BenchmarkLongestStep reports for how long a large statement does not look whether it is to end: the least of all
+// runs, since a busy machine only adds to it. It gives the figures of "Steps that are not interrupted" in
+// docs/guarantees.md, with -benchtime 3x; -v tells where the step is.
+func BenchmarkLongestStep(b *testing.B) {
+	for _, l := range largeStatements {
+		b.Run(l.name, func(b *testing.B) {
+			l.sql, l.param = expand(l.sql), expand(l.param)
+			least, where := time.Duration(math.MaxInt64), ""
+			for b.Loop() {
+				if w, err := l.run(b); w.longest.took < least {
+					least, where = w.longest.took, fmt.Sprintf("from %v\nto %v\nerror: %.80v", w.longest.from, w.longest.to, err)
+				}
+			}
+			if b.ReportMetric(least.Seconds()*1000, "max-gap-ms"); testing.Verbose() {
+				b.Log(where)
+			}
+		})
+	}
+}
+
+var largeStatements = []largeStatement{
+	{"in", "SELECT 1 FROM t WHERE n IN («500000|#|,»)", ""},
+	{"in-join", "SELECT 1 FROM t JOIN t u ON t.n = u.n WHERE u.v IN («500000|'#'|,»)", ""},
+	{"and", "SELECT 1 FROM t WHERE «200000|n <> #| AND »", ""},
+	{"or", "SELECT 1 FROM t WHERE EXISTS (SELECT FROM t u WHERE u.n = t.n AND («140000|u.id + t.id = #| OR »))", ""},
+	{"case", "SELECT CASE n «200000|WHEN # THEN 1| » END, rank() OVER () FROM t", ""},
+	{"array", "SELECT ARRAY[«500000|'#'|,»]::int[]", ""},
+	{"insert", "INSERT INTO t VALUES «100000|(#, #, 'v#')|,»", ""},
+	{"values", "UPDATE t SET n = b FROM (VALUES «200000|(#, 1)|,») x (k, b) WHERE id = k", ""},
+	{"keys", "SELECT 1 FROM t WHERE id = ANY ($1)", "{«500000|#|,»}"},
+	{"transaction", "BEGIN; SELECT 1 FROM t WHERE id IN («300000|#|,»); DELETE FROM t WHERE id IN («300000|#|,»)", ""},
+	{"keys-or", "SELECT 1 FROM t WHERE «20000|id = #| OR »", ""},
+	{"array-param", "SELECT $1::int[]", "{«1000000|#|,»}"},
+	{"array-filter", "SELECT count(*) FROM generate_series(1, 3000) g WHERE g = ANY ($1)", "{«1000000|#|,»}"},
+	{"text", "INSERT INTO t (id, v) VALUES (1, $1)", "«1000000|äöüß|»"},
+	{"text-64MB", "SELECT length($1::text)", "«8000000|äöüß|»"},
+	{"varchar", "SELECT $1::varchar(3999999)", "«1000000|äöüß|»"},
+	{"float8", "SELECT $1::float8", "0.«20000|12345678|»"},
+	{"regclass", "SELECT $1::regclass", "«80000|a.|»a"},
+	{"jsonb-string", "SELECT $1::jsonb ->> 0", `["«1000000|äö\nab|»"]`},
+	{"numeric", "SELECT $1::numeric, $1::text", "«13107|1234567890|».«1638|1234567890|»"},
+	{"windows", "SELECT greatest(«5000|sum(n + #) OVER ()|,») FROM t", ""},
+	{"aggregates", "SELECT greatest(«5000|sum(n + #)|,») FROM t", ""},
+	{"names", "TRUNCATE «30000|t|,»", ""},
+	{"generated", "CREATE TABLE g (n int, g int GENERATED ALWAYS AS (greatest(«200000|n|,»)) STORED)", ""},
+	{"serials", "CREATE TABLE g («1500|c# serial|,»)", ""},
+
+	// These take about 10 ms, or more.
+	{"tokens", "SELECT 1 FROM t WHERE n IN («990000|#|,»)", ""},
+	{"keys-most", "SELECT 1 FROM t WHERE id = ANY ($1)", "{«1040000|#|,»}"},
+	{"array-8M", "SELECT cardinality($1::int[])", "{«8000000|1|,»}"},
+	{"literal-64MB", "SELECT '«7900000|äöüß|»'", ""},
+	{"array-encoded", "INSERT INTO t (id, a) VALUES (1, $1)", "{«1000000|#|,»}"},
+	{"array-decoded", "INSERT INTO t (id, a) VALUES (1, array_fill(1000, '{1000000}')); COMMIT; SELECT a FROM t", ""},
+	{"numeric-float", "SELECT $1::numeric::float8", "«13000|1234567890|»"},
+	{"unlock", "BEGIN; SELECT 1 FROM t WHERE id IN («100000|#|,») FOR UPDATE", ""},
+}
