@@ -122,7 +122,7 @@ func TestByteOffset(t *testing.T) {
 }
 
 func TestShortTypesRefuseLongTexts(t *testing.T) {
-	for _, typ := range []Type{Int4, Float8, Numeric, Bool, RegClass, Interval, Inet, Int8Array} {
+	for _, typ := range []Type{Int4, Float8, Bool, RegClass, Interval, Inet, Int8Array} {
 		text := strings.Repeat("0", maxShortText+1)
 		if typ.IsArray() {
 			text = "{" + text + "}"
@@ -130,6 +130,9 @@ func TestShortTypesRefuseLongTexts(t *testing.T) {
 		if _, err := ParseText(text, typ, nil); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.ProgramLimitExceeded {
 			t.Errorf("%s: %.80v", typ, err)
 		}
+	}
+	if _, err := ParseText(strings.Repeat("9", maxShortText+1), Numeric, nil); fmt.Sprint(err) != numericOverflow().Error() {
+		t.Errorf("numeric: %.80v", err)
 	}
 }
 

@@ -143,6 +143,9 @@ func (t Type) mayBeLong() bool {
 
 func parseText(s string, t Type, f *Format) (Datum, error) {
 	if len(s) > maxShortText && !t.mayBeLong() {
+		if t.OID == Numeric.OID {
+			return Datum{}, numericOverflow()
+		}
 		return Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "input is too long for type %s", t.WithMod(-1)).
 			WithDetail("It may have %d bytes.", maxShortText)
 	}
