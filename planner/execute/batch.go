@@ -16,7 +16,8 @@ type mover struct {
 	*moveSearch
 	results moveResults
 	batches map[object.PartitionID]*batch
-	waits   bool // for objects that are locked, as a statement does
+	waits   bool        // for objects that are locked, as a statement does
+	locked  []object.ID // those that were, and stay where they are
 }
 
 // moveResults hears what became of objects. barred says that it matters that a partition must not get some.
@@ -124,7 +125,8 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 		return err
 	}
 	start := mv.e.x.deps.Clock.Now()
-	barred, err := mv.send(ctx, request)
+	results, err := mv.e.x.deps.Mover.Move(ctx, request)
+	barred := mv.results.took(&request, results)
 	switch {
 	case err != nil && ctx.Err() == nil && pgerror.As(err) == nil:
 		mv.e.x.cfg.Logger.Warn("the oracle could not be asked to move objects", "error", err)
@@ -134,6 +136,16 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 		return interrupted(ctx, err)
 	case barred:
 		return mv.barred(ctx, to)
+	}
+	for i, r := range results {
+		if r == catalog.Locked {
+			mv.locked = append(mv.locked, ids[i])
+		}
+	}
+	if mv.waits && mv.locked != nil {
+		if err := mv.awaitLocked(ctx); err != nil {
+			return err
+		}
 	}
 	if rate := mv.e.settings.MoveRate; rate > 0 {
 		due := time.Duration(len(ids)) * time.Second / time.Duration(rate)
@@ -148,27 +160,27 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 // begun keeps their table from being changed, also by the transaction that has the locks.
 const lockedPause = 100 * time.Millisecond
 
-// send has objects moved, and tells the results. barred is as in moveResults.
-func (mv *mover) send(ctx context.Context, request catalog.MoveRequest) (barred bool, err error) {
+// awaitLocked moves the objects that were locked, when they are free.
+func (mv *mover) awaitLocked(ctx context.Context) error {
 	waiting, stop := lockTime(ctx, mv.e.settings.LockTimeout)
 	defer stop()
-	for {
-		results, err := mv.e.x.deps.Mover.Move(ctx, request)
-		barred = mv.results.took(&request, results)
-		var locked []int
-		for i, r := range results {
-			if r == catalog.Locked {
-				locked = append(locked, i)
-			}
-		}
-		if err != nil || barred || !mv.waits || locked == nil {
-			return barred, err
-		}
+	search := *mv.moveSearch // mv is in the middle of its own
+	search.asks = nil
+	again := newMover(&search, mv.results)
+	for again.locked, mv.locked = mv.locked, nil; again.locked != nil; mv.notice = again.notice {
 		if err := sleep(waiting, lockedPause); err != nil {
-			return false, err
+			return interrupted(ctx, err)
 		}
-		request = request.Part(locked)
+		ids := again.locked
+		again.locked, again.groups = nil, nil
+		if err := again.reconsider(ctx, ids); err != nil {
+			return err
+		}
+		if err := again.flushAll(ctx); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 // allowed asks whether a partition may get a batch, where no policy's answer was checked

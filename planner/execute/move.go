@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -140,10 +141,30 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 		if err != nil {
 			return err
 		}
-		if err := s.consider(ctx, c); err != nil {
+		if err := s.consider(ctx, c); err != nil || s.m.Groups && objects.Home { // the first row speaks for its group
 			return err
 		}
 	}
+}
+
+// reconsider decides anew about objects, or groups, that were locked. Where a policy decides they are read again: the
+// holder of the lock may have changed what its answer rests on.
+func (s *moveSearch) reconsider(ctx context.Context, ids []object.ID) (err error) {
+	fixed := s.to != 0 || s.m.Table.Placement.Static
+	if slices.Sort(ids); !fixed && !s.m.Groups {
+		return s.search(ctx, plan.Objects{IDs: ids})
+	}
+	for _, id := range ids {
+		if fixed {
+			err = s.consider(ctx, candidate{id: id})
+		} else {
+			err = s.gather(ctx, plan.Objects{Spans: []command.Span{command.GroupSpan(s.m.Table.ID, id)}, Home: true})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.ask(ctx)
 }
 
 // open reads the program's rows, each with the partition that it came from

@@ -183,6 +183,35 @@ func TestMovesWaitForLocks(t *testing.T) {
 	}
 }
 
+// TestMoveToPolicyAsksAgain holds that an object does not go where its policy wanted it before the holder of its lock changed it.
+func TestMoveToPolicyAsksAgain(t *testing.T) {
+	ctx, cluster := context.Background(), harness.Start(t, 3, "--groups", "4")
+	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
+	for _, c := range []struct{ options, moved string }{{"", "t"}, {", 'placement.group' = 'id'", "GROUP t"}} {
+		places := func() (list string) {
+			t.Helper()
+			if err := conn.QueryRow(ctx, "SELECT string_agg(_partition::text, ' ' ORDER BY id) FROM t").Scan(&list); err != nil {
+				t.Fatal(err)
+			}
+			return list
+		}
+		harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, region text) WITH (placement = 'list', list.column = 'region', list.map = 'eu:1,us:1'"+c.options+")")
+		harness.MustExec(t, conn, "INSERT INTO t VALUES (1, 'eu'), (2, 'eu'), (3, 'eu')")
+		harness.MustExec(t, conn, "ALTER TABLE t SET (list.map = 'eu:2,us:1')")
+		harness.MustExec(t, holder, "BEGIN ISOLATION LEVEL READ COMMITTED")
+		harness.MustExec(t, holder, "UPDATE t SET region = 'us' WHERE id = 1")
+		harness.MustExec(t, holder, "SELECT FROM t WHERE id = 2 FOR UPDATE")
+		ended := make(chan error, 1)
+		go func() { _, err := mover.Exec(ctx, "MOVE "+c.moved+" TO POLICY"); ended <- err }()
+		waitUntil(t, "what is free has moved", func() bool { return places() == "1 1 2" })
+		harness.MustExec(t, holder, "COMMIT")
+		if err := <-ended; err != nil || places() != "1 2 2" {
+			t.Errorf("MOVE %s: %v; the rows are in partitions %s, want 1 2 2", c.moved, err, places())
+		}
+		harness.MustExec(t, conn, "DROP TABLE t")
+	}
+}
+
 // whole checks that each group is in one partition.
 func whole(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
