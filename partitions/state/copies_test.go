@@ -266,6 +266,35 @@ func copied(t *testing.T) (a, b *fixture, last *command.Depart) {
 	return a, b, departure(t, 30, 2, 7)
 }
 
+// TestLockedGroupStays holds that a switch which meets locks leaves the group where it is, and its copy in use; and that the first answer
+// to a Depart counts, whatever is locked when it is sent again.
+func TestLockedGroupStays(t *testing.T) {
+	a, b, last := copied(t)
+	for _, step := range []struct {
+		move   object.LocationVersion
+		locked bool
+		want   command.Departure
+		rows   string
+	}{
+		{30, true, command.Departure{Locked: true, Copy: command.Copying}, "101 -1"},
+		{30, false, command.Departure{Locked: true, Copy: command.Copying}, "101 -1"},
+		{40, false, command.Departure{Gone: true, Copy: command.Switched}, "-1 101"},
+		{40, true, command.Departure{Gone: true, Copy: command.Switched}, "-1 101"},
+	} {
+		if last.Move, last.Locked = step.move, nil; step.locked {
+			last.Locked = last.Objects
+		}
+		departed := a.do(last).(*command.Departed)
+		b.do(last.Arrival(departed))
+		if step.move == 30 && step.locked {
+			a.createMember(groupTable, 7, 1, 10) // by the holder
+		}
+		a.expect("the answer", fmt.Sprint(departed.Objects[0]), fmt.Sprint(step.want))
+		a.expect("rows in both partitions", fmt.Sprint(a.ofGroup(groupTable, 7), b.ofGroup(groupTable, 7)), step.rows)
+		a.reopen()
+	}
+}
+
 // TestSwitchIsAChange holds that who has read ranges of a group is not disturbed by its copy, and is told of the switch in both partitions,
 // also where it has found no rows.
 func TestSwitchIsAChange(t *testing.T) {

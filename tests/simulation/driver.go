@@ -118,6 +118,11 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 		return overIfNot(live, driveDiscard(t, r, b))
 	}
 	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: t.w.groupSpans(b.IDs), CopyOnly: b.CopyOnly}
+	for _, id := range b.IDs { // in place of the partition's leader, which finds other locks at each attempt
+		if t.w.plan.Locked > 0 && b.To != 0 && !b.CopyOnly && t.rng.Float64() < t.w.plan.Locked {
+			depart.Locked = append(depart.Locked, id)
+		}
+	}
 	outcome, err := driveExecute(t, r, b.From, depart)
 	if err != nil {
 		return overIfNot(live, err)
@@ -127,6 +132,10 @@ func driveMove(t *task, r *replica, b oracle.Batch) error {
 	arrivals := make(map[object.PartitionID]*command.Arrive)
 	for i, d := range departed.Objects {
 		switch {
+		case d.Locked && d.Copy != command.NotCopied:
+			t.w.tally["locked switches"]++
+		case d.Locked:
+			t.w.tally["locked moves"]++
 		case d.Copy == command.Switched:
 			t.w.tally["switches of groups"]++
 		case d.Copy != command.NotCopied:

@@ -77,6 +77,7 @@ func (p *plan) changes() []func(q *plan) bool {
 	zero(func(q *plan) *float64 { return &q.Twice })
 	zero(func(q *plan) *float64 { return &q.Slow })
 	zero(func(q *plan) *float64 { return &q.Stumble })
+	zero(func(q *plan) *float64 { return &q.Locked })
 	add(func(q *plan) bool {
 		was := q.Checkpoints
 		q.Checkpoints = false

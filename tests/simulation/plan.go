@@ -25,6 +25,8 @@ type plan struct {
 	// Stumble is the chance that a coordinator's node crashes before a step that it would
 	// take.
 	Stumble float64 `json:"stumble"`
+	// Locked is the chance that a move finds an object, or a group, locked.
+	Locked float64 `json:"locked,omitempty"`
 	// Checkpoints has crashes lose what was applied lately: it is applied again.
 	Checkpoints bool `json:"checkpoints"`
 	// Group, if not 0, has up to four rows of a table live in one group. So many of them move in one step.
@@ -158,6 +160,7 @@ func newPlan(seed uint64) *plan {
 	if r.IntN(4) == 0 {
 		p.relate(r)
 	}
+	p.Locked = []float64{0, 0.2, 0.4}[r.IntN(3)]
 	return p
 }
 

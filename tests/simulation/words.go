@@ -100,7 +100,7 @@ func describe(w *world, body command.Body) string {
 	case *command.Write:
 		return describeWrite(w, b)
 	case *command.Depart:
-		return fmt.Sprintf("move %d to p%d: %s", b.Move, b.To, names(w, b.Objects))
+		return fmt.Sprintf("move %d to p%d: %s (locked: %s)", b.Move, b.To, names(w, b.Objects), names(w, b.Locked))
 	case *command.Arrive:
 		s := fmt.Sprintf("move %d:", b.Move)
 		for i := range b.Objects {
