@@ -12,7 +12,7 @@ import (
 
 // The directory has entries for groups as it has for objects; their ids have the group's number
 // in the place of a table's. Such a number stands for the first table that has the groups
-// (state.placed): its policy and its rules are those of the groups.
+// (state.placed): its policy is that of the groups, and the rules of all these tables hold for them.
 
 // inGroup reports whether an id is that of an object which lives where its group does: it has no location
 // of its own, whatever a node believes.

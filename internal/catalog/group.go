@@ -63,30 +63,60 @@ func (t *Table) PlacementOptions() map[string]string {
 
 // GroupsOf returns, by Group.ID, a descriptor for the ids of groups: that of the first table
 // that has them, with the group's id. It is fenced while one of the tables is, and has a holder if all
-// that are fenced have one. nil: there are no groups.
+// that are fenced have one. Its rules are those of all the tables together. nil: there are no groups.
 func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
-	first := make(map[object.TableID]object.TableID)
-	for id, t := range tables {
-		if !t.Grouped() {
-			continue
+	var grouped []*Table
+	for _, t := range tables {
+		if t.Grouped() {
+			grouped = append(grouped, t)
 		}
+	}
+	slices.SortFunc(grouped, func(a, b *Table) int { return cmp.Compare(a.ID, b.ID) })
+	for _, t := range grouped {
 		if groups == nil {
 			groups = make(map[object.TableID]*Table)
 		}
-		g, fenced, holder := groups[t.Placement.Group.ID], t.Fenced, t.Holder
-		if g != nil && g.Fenced && (!fenced || g.Holder.IsZero()) {
-			fenced, holder = true, g.Holder
-		}
-		if g == nil || id < first[t.Placement.Group.ID] {
+		g := groups[t.Placement.Group.ID]
+		if g == nil {
 			described := *t
-			g, first[t.Placement.Group.ID] = &described, id
-			g.ID = t.Placement.Group.ID
-			groups[g.ID] = g
+			described.ID = t.Placement.Group.ID
+			groups[described.ID] = &described
+			continue
 		}
-		g.Fenced, g.Holder = fenced, holder
+		if !g.Fenced || t.Fenced && !g.Holder.IsZero() {
+			g.Fenced, g.Holder = t.Fenced, t.Holder
+		}
+		g.Rules.add(&t.Rules)
 	}
 	return groups
+}
+
+// add has rules demand what others do, too. A label of which they require different values no partition has.
+func (r *Rules) add(other *Rules) {
+	if !maps.Equal(r.Require, other.Require) {
+		both := make(map[string]string)
+		maps.Copy(both, other.Require)
+		for name, value := range r.Require {
+			if second, found := both[name]; found && second != value {
+				value += ", " + name + "=" + second
+			}
+			both[name] = value
+		}
+		r.Require = both
+	}
+	lower := func(a, b int64) int64 { return cmp.Or(min(a, b), a, b) } // 0 is no bound
+	a, b := r.Budget, other.Budget
+	r.Budget = Budget{Moves: lower(a.Moves, b.Moves), Bytes: lower(a.Bytes, b.Bytes), Cooldown: max(a.Cooldown, b.Cooldown)}
+}
+
+// Allows is Rules.Allows for a table, which a transaction may have changed, and for those that share its groups.
+func (s *Snapshot) Allows(t *Table, p *Partition) (why string, ok bool) {
+	why, ok = t.Rules.Allows(p.ID, &p.PartitionLimits)
+	if g := s.Groups[t.Placement.Group.ID]; ok && g != nil {
+		return g.Rules.Allows(p.ID, &p.PartitionLimits)
+	}
+	return why, ok
 }
 
 // Members lists the tables of a group, ascending by id.

@@ -73,3 +73,21 @@ func TestDirectoryID(t *testing.T) {
 		t.Errorf("options %v", got)
 	}
 }
+
+// TestRulesOfSharedGroups holds that groups get the rules of all their tables, which keep their own.
+func TestRulesOfSharedGroups(t *testing.T) {
+	shared := Placement{Group: Group{ID: 9}}
+	first := &Table{ID: 1, Placement: shared, Rules: Rules{Require: map[string]string{"disk": "ssd"}, Budget: Budget{Moves: 5, Cooldown: 1}}}
+	second := &Table{ID: 2, Placement: shared, Rules: Rules{Require: map[string]string{"region": "eu"}, Budget: Budget{Moves: 2, Bytes: 7, Cooldown: 3}}}
+	tables := map[object.TableID]*Table{1: first, 2: second}
+	if r := GroupsOf(tables)[9].Rules; len(r.Require) != 2 || r.Budget != second.Rules.Budget || len(first.Rules.Require)+len(second.Rules.Require) != 2 {
+		t.Errorf("the groups have %+v, of %+v and %+v", r, first.Rules, second.Rules)
+	}
+	first.Rules.Require = map[string]string{"region": "us"}
+	s := &Snapshot{Groups: GroupsOf(tables)}
+	for _, table := range tables {
+		if _, ok := s.Allows(table, &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
+			t.Errorf("a partition may get groups that only table %d allows there", table.ID)
+		}
+	}
+}

@@ -220,13 +220,13 @@ func shelter(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.As
 	if home == nil {
 		return a, errNotFormed()
 	}
-	why, ok := t.Rules.Allows(home.ID, &home.PartitionLimits)
+	why, ok := snap.Allows(t, home)
 	if ok {
 		return a, nil
 	}
 	var others []object.PartitionID
 	for i := range snap.Partitions {
-		if p := &snap.Partitions[i]; allows(t, p) {
+		if p := &snap.Partitions[i]; allows(snap, t, p) {
 			others = append(others, p.ID)
 		}
 	}

@@ -130,7 +130,7 @@ func (b *proposed) assignments() (out []catalog.Assignment, at []int, err error)
 		if o.Origin != nil {
 			a.Origin = *o.Origin
 		}
-		if to := b.snap.Partition(o.Partition); to == nil || !allows(b.table, to) {
+		if to := b.snap.Partition(o.Partition); to == nil || !allows(b.snap, b.table, to) {
 			user := a.Origin.User
 			if a, err = shelter(b.snap, b.table, o.ID); err != nil {
 				return nil, nil, err
@@ -144,8 +144,8 @@ func (b *proposed) assignments() (out []catalog.Assignment, at []int, err error)
 	return out, at, nil
 }
 
-func allows(t *catalog.Table, p *catalog.Partition) bool {
-	_, ok := t.Rules.Allows(p.ID, &p.PartitionLimits)
+func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {
+	_, ok := snap.Allows(t, p)
 	return ok
 }
 

@@ -61,7 +61,7 @@ func (v *view) allows(id object.PartitionID, bytes int64) (why string, ok bool) 
 // allowsAt is allows for the i-th partition.
 func (v *view) allowsAt(i int, bytes int64) (why string, ok bool) {
 	p := &v.snap.Partitions[i]
-	if why, ok := v.table.Rules.Allows(p.ID, &p.PartitionLimits); !ok {
+	if why, ok := v.snap.Allows(v.table, p); !ok {
 		return why, false
 	}
 	if held := v.partitions[i].Bytes; p.Capacity > 0 && held+max(bytes, 1) > p.Capacity {

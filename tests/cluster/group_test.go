@@ -301,6 +301,23 @@ func TestRulesHoldForGroups(t *testing.T) {
 	harness.MustExec(t, conn, "MOVE GROUP message WHERE room >= 20 TO PARTITION 1 PIN")
 	harness.MustExec(t, conn, "MOVE GROUP message TO POLICY")
 	where("1")
+
+	// What one table requires holds for all that share its groups.
+	harness.MustExec(t, conn, "CREATE TABLE member (room int PRIMARY KEY) WITH (placement = 'least_loaded', 'placement.group' = 'room', 'placement.group_name' = 'message')")
+	harness.MustExec(t, conn, "SET statement_timeout = '1min'")
+	for i, table := range []string{"message", "member"} {
+		harness.MustExec(t, conn, "DELETE FROM message WHERE room >= 20")
+		harness.MustExec(t, conn, "ALTER TABLE "+table+" SET (require = 'region=eu')")
+		if i == 0 {
+			harness.MustExec(t, conn, "INSERT INTO member SELECT generate_series(100, 119)")
+		}
+		harness.MustExec(t, conn, fmt.Sprintf("INSERT INTO message SELECT g + %d, 0 FROM generate_series(100, 119) g", 100*i))
+		where("3")
+		if _, err := conn.Exec(context.Background(), "MOVE GROUP message WHERE room = 100 TO PARTITION 4"); harness.SQLState(err) != "55000" {
+			t.Errorf("a group moves where table %s must not be: %v", table, err)
+		}
+		harness.MustExec(t, conn, "ALTER TABLE "+table+" RESET (require)")
+	}
 }
 
 // partitionsAsked are the partitions that a statement asks, as EXPLAIN ANALYZE has them.
