@@ -38,11 +38,20 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		left = room{2 * groups.cost, 2 * groups.bytes}
 	}
 	all := left.bytes
+	locked := make(map[object.ID]bool, len(b.Locked))
+	for _, id := range b.Locked {
+		locked[id] = true
+	}
 	for i, id := range b.Objects {
 		var d command.Departure
-		if len(b.Spans) > 0 || b.CopyOnly {
+		switch {
+		case locked[id]:
+			if d.Locked = true; x.m.copies[id] != nil && !x.m.copies[id].Hidden {
+				d.Copy = command.Copying
+			}
+		case len(b.Spans) > 0 || b.CopyOnly:
 			d, err = x.departGroup(b, id, &groups, answer)
-		} else {
+		default:
 			d, err = x.departOne(b, id, &left, left.bytes == all)
 		}
 		if err != nil {

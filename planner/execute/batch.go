@@ -16,6 +16,8 @@ type mover struct {
 	*moveSearch
 	results moveResults
 	batches map[object.PartitionID]*batch
+	waits   bool        // for objects that are locked, as a statement does
+	locked  []object.ID // those that were, and stay where they are
 }
 
 // moveResults hears what became of objects. barred says that it matters that a partition must not get some.
@@ -137,10 +139,47 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 	case barred:
 		return mv.barred(ctx, to)
 	}
+	for i, r := range results {
+		if r == catalog.Locked {
+			mv.locked = append(mv.locked, ids[i])
+		}
+	}
+	if mv.waits && mv.locked != nil {
+		if err := mv.awaitLocked(ctx); err != nil {
+			return err
+		}
+	}
 	if rate := mv.e.settings.MoveRate; rate > 0 {
 		due := time.Duration(len(ids)) * time.Second / time.Duration(rate)
 		if spent := mv.e.x.deps.Clock.Now().Sub(start); spent < due {
 			return sleep(ctx, due-spent)
+		}
+	}
+	return nil
+}
+
+// lockedPause is the time between two requests for objects that are locked. The oracle does not wait for them: a move that it has
+// begun keeps their table from being changed, also by the transaction that has the locks.
+const lockedPause = 100 * time.Millisecond
+
+// awaitLocked moves the objects that were locked, when they are free.
+func (mv *mover) awaitLocked(ctx context.Context) error {
+	waiting, stop := lockTime(ctx, mv.e.settings.LockTimeout)
+	defer stop()
+	search := *mv.moveSearch // mv is in the middle of its own
+	search.asks = nil
+	again := newMover(&search, mv.results)
+	for again.locked, mv.locked = mv.locked, nil; again.locked != nil; mv.notice = again.notice {
+		if err := sleep(waiting, lockedPause); err != nil {
+			return interrupted(ctx, err)
+		}
+		ids := again.locked
+		again.locked, again.groups = nil, nil
+		if err := again.reconsider(ctx, ids); err != nil {
+			return err
+		}
+		if err := again.flushAll(ctx); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -220,13 +220,13 @@ func shelter(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.As
 	if home == nil {
 		return a, errNotFormed()
 	}
-	why, ok := t.Rules.Allows(home.ID, &home.PartitionLimits)
+	why, ok := snap.Allows(t, home)
 	if ok {
 		return a, nil
 	}
 	var others []object.PartitionID
 	for i := range snap.Partitions {
-		if p := &snap.Partitions[i]; allows(t, p) {
+		if p := &snap.Partitions[i]; allows(snap, t, p) {
 			others = append(others, p.ID)
 		}
 	}
@@ -281,7 +281,9 @@ func (j *job) existing(ctx context.Context, ids []object.ID) (map[object.ID]bool
 	r := &keyRows{width: len(p.Project), read: command.Read{
 		Table: j.table.ID, Schema: j.table.Version, Program: command.EncodeProgram(&p), Limit: -1, ChunkBytes: j.x.cfg.ChunkBytes,
 	}}
-	r.begin(j.x, j.f, j.tx, j.table, ids)
+	if err := r.begin(ctx, j.x, j.f, j.tx, j.table, ids); err != nil {
+		return nil, err
+	}
 	defer r.Close()
 	exist := make(map[object.ID]bool, len(ids))
 	for {

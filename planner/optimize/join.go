@@ -56,6 +56,9 @@ func (j *joining) foundJoin(kind plan.JoinKind, left *part, n node, on []conditi
 			found, err = j.indexJoin(kind, left, n, on)
 		}
 		if found == nil && err == nil {
+			found, err = j.endsJoin(kind, left, n, on)
+		}
+		if found == nil && err == nil {
 			found, err = j.groupedJoin(kind, left, n, on)
 		}
 	case *outerJoin:
@@ -113,7 +116,7 @@ func (p *Planner) apply(s *plan.Apply, params []*expr.Param) *plan.Apply {
 }
 
 func (p *part) cond(conds []condition) (expr.Expr, error) {
-	cond, err := allOf(conds)
+	cond, err := p.planner.allOf(conds)
 	if err != nil || cond == nil {
 		return nil, err
 	}

@@ -29,7 +29,8 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 	if err != nil {
 		return nil, err
 	}
-	a, left := p.findKeys(t, slices.Concat(guards, terms), false)
+	all := slices.Concat(guards, terms)
+	a, left := p.findKeys(t, all, false)
 	if a.All {
 		p.findEntries(a, terms)
 		for or, beside := range firstOrs(terms) {
@@ -38,8 +39,8 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 			}
 		}
 	}
-	a.Lookup = p.findLookup(a, slices.Concat(guards, terms))
-	var guard, filter []expr.Expr
+	a.Lookup = p.findLookup(a, all)
+	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {
 		switch {
 		case x == nil:
@@ -50,13 +51,13 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 		}
 	}
 	to.Beside = to.Beside || len(guard) > 0
-	to.Filter, err = guarded(guard, filter)
+	to.Filter, err = p.guarded(guard, filter)
 	return a, err
 }
 
 // guarded is a filter behind the conditions of row level security. What is not true ends the evaluation: of a
 // row that is hidden, nothing that the client has written is computed.
-func guarded(guard, filter []expr.Expr) (expr.Expr, error) {
+func (p *Planner) guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(guard) > 0 {
 		x, err := expr.NewAnd(guard...)
 		if err != nil {
@@ -70,7 +71,7 @@ func guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 	if len(filter) == 0 {
 		return nil, nil
 	}
-	return expr.NewAnd(filter...)
+	return expr.NewAndWithin(p.Folder.Interrupt, filter)
 }
 
 // findEntries finds a global index of which the terms of a condition give all keys, a unique one if there is one. They stay
@@ -84,7 +85,7 @@ func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 		if given, ok := impliedBy(a.Table, x, terms); !ok || len(given) > 0 {
 			continue
 		}
-		by, over := keyedBy(a.Table, x, terms)
+		by, over := keyedBy(p.Folder.Interrupt, a.Table, x, terms)
 		by.ID, by.Placement = x.Entries, a.Table.EntryTable(x).Placement
 		if x.Unique {
 			by.PrimaryKey = by.PrimaryKey[:len(x.Keys)]
@@ -125,6 +126,28 @@ func (p *Planner) findAnyEntries(a *plan.Access, or *expr.Or, beside []expr.Expr
 // say is left: in the places of terms that they do say is nil. nulls says that rows are found also where the
 // columns of the key are NULL.
 func (p *Planner) findKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
+	if a, left = p.certainKeys(t, terms, nulls); a.Keys() {
+		return a, left
+	}
+	for or, beside := range firstOrs(terms) {
+		unless := slices.DeleteFunc(slices.Clone(or.Args), func(x expr.Expr) bool { return !constant(x) })
+		if len(unless) == 0 || len(unless) == len(or.Args) {
+			continue
+		}
+		given, err1 := expr.NewOr(unless...)
+		rest, err2 := expr.NewOr(slices.DeleteFunc(slices.Clone(or.Args), constant)...)
+		if err1 != nil || err2 != nil {
+			continue
+		}
+		if keys, _ := p.certainKeys(t, append(beside, rest), nulls); !keys.All {
+			a.Optional = append(a.Optional, plan.Optional{Unless: given, Keys: keys})
+		}
+	}
+	return a, left
+}
+
+// certainKeys is findKeys without what holds only for some values of the parameters.
+func (p *Planner) certainKeys(t *catalog.Table, terms []expr.Expr, nulls bool) (a *plan.Access, left []expr.Expr) {
 	a = &plan.Access{Table: t}
 	k := keyFinder{planner: p, table: t, lossy: make([]bool, len(terms)), nulls: nulls}
 	k.nullable = slices.ContainsFunc(t.PrimaryKey, func(c int) bool { return !t.Columns[c].NotNull })
@@ -289,10 +312,10 @@ func (k *keyFinder) or(args []expr.Expr, term int) (alts []keyed, ok bool) {
 // comparison is column op value, or value op column.
 func (k *keyFinder) comparison(op string, l, r expr.Expr, term int) ([]keyed, bool) {
 	if i, ok := k.column(l); ok {
-		return k.compare(i, op, r, term)
+		return k.compareOrNear(i, op, r, term)
 	}
 	if i, ok := k.column(r); ok {
-		return k.compare(i, mirror(op), l, term)
+		return k.compareOrNear(i, mirror(op), l, term)
 	}
 	return nil, false
 }
@@ -311,10 +334,28 @@ func mirror(op string) string {
 	return op
 }
 
-func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
-	if !k.value(value, value.Type(), column) {
+// compareOrNear is compare, also for a point in time of another type than the column's: the filter does the rest.
+func (k *keyFinder) compareOrNear(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
+	switch {
+	case k.value(value, value.Type(), column):
+		return k.compare(column, op, value, term)
+	case !plan.Near(k.table.Columns[k.table.PrimaryKey[column]].Type, value.Type()) || !constant(value):
 		return nil, false
 	}
+	k.lossy[term] = true
+	switch op {
+	case "<", ">":
+		op += "="
+	case "=":
+		from, _ := k.compare(column, ">=", value, term)
+		to, _ := k.compare(column, "<=", value, term)
+		return k.intersect(from, to), true
+	}
+	return k.compare(column, op, value, term)
+}
+
+// compare is column op value, for a value that can be looked up.
+func (k *keyFinder) compare(column int, op string, value expr.Expr, term int) ([]keyed, bool) {
 	alt := make(keyed, len(k.table.PrimaryKey))
 	c := &alt[column]
 	switch op {
@@ -366,10 +407,10 @@ func patternOf(c *expr.Call) plan.Pattern {
 // The filter does the rest.
 func (k *keyFinder) beginning(p plan.Pattern, text, pattern expr.Expr, term int) ([]keyed, bool) {
 	column, ok := k.column(text)
-	if !ok || !k.value(pattern, pattern.Type(), column) || text.Type().Kind() != datum.KindText {
+	if kind := text.Type().Kind(); !ok || !k.value(pattern, pattern.Type(), column) || kind != datum.KindText && kind != datum.KindBytes {
 		return nil, false
 	}
-	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.Begins(c.Value.Text()) {
+	if c, ok := pattern.(*expr.Const); ok && !c.Value.IsNull() && !p.Begins(c.Value) {
 		return nil, false
 	}
 	k.lossy[term] = true
@@ -385,7 +426,7 @@ func (k *keyFinder) in(e *expr.In, term int) ([]keyed, bool) {
 		return nil, false
 	}
 	for i, x := range e.List {
-		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.value(x, x.Type(), column) || !constant(x) {
+		if (i == 0 || x.Type() != e.List[i-1].Type()) && !k.value(x, x.Type(), column) || !constant(x) || k.planner.alive() != nil {
 			return nil, false
 		}
 	}
@@ -419,11 +460,13 @@ func (k *keyFinder) rows(e *expr.RowCompare, term int) ([]keyed, bool) {
 	for i := range left {
 		column, ok := k.column(left[i])
 		if !ok || !k.value(right[i], right[i].Type(), column) || equal[0][column].values != nil {
-			if i == 0 {
-				return nil, false
-			}
 			// Rows that are equal so far may or may not belong to it.
 			k.lossy[term] = true
+			if near, ok := k.comparison(op[:1]+"=", left[i], right[i], term); ok {
+				equal = k.intersect(equal, near)
+			} else if i == 0 {
+				return nil, false
+			}
 			return append(alts, equal...), true
 		}
 		strict := op
