@@ -40,6 +40,7 @@ func (t *Table) skip(r *Request, counts func(*owner) bool) {
 		return held
 	}
 	r.IDs = slices.DeleteFunc(r.IDs, held)
+	r.ranges = command.NewSpanSet(r.Spans) // it has not entered yet
 	var taken []command.Span
 	for _, id := range t.lockedIn(r.Spans) {
 		if held(id) {

@@ -356,3 +356,16 @@ func TestManyLocksHideNobody(t *testing.T) {
 		t.Errorf("in the other: %v, want %v", got, want)
 	}
 }
+
+// A range that a transaction holds is skipped, also where none of its objects is locked.
+func TestHeldRangesAreSkipped(t *testing.T) {
+	var table Table
+	spans := func(from, to object.TableID) []command.Span {
+		return []command.Span{command.TableSpan(from), command.TableSpan(to)}
+	}
+	table.Acquire(&Request{Owner: object.TransactionID{Node: "n1", Incarnation: 1, Sequence: 1}, Mode: command.ForUpdate, Spans: spans(1, 2)})
+	r := &Request{Mode: command.ForUpdate, Spans: spans(2, 3)}
+	if table.SkipHeld(r); len(r.Spans) != 1 || r.Spans[0] != command.TableSpan(3) {
+		t.Errorf("%q are granted", r.Spans)
+	}
+}
