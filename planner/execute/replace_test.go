@@ -227,8 +227,9 @@ func TestReplaceTriesAgain(t *testing.T) {
 	c.x.Close()
 	c.lives(4, 1)
 
+	before = c.counter("replace_dropped")          // the last one, too, if the end has come in its way
 	c.must(nil, "UPDATE a SET n = 2 WHERE id = 2") // nobody hears of it any more
-	if n := c.counter("replace_dropped"); n != 1 {
+	if n := c.counter("replace_dropped") - before; n != 1 {
 		t.Errorf("%d dropped after the end", n)
 	}
 	c.x.Close()
