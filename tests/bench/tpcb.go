@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os/exec"
+	"strconv"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -37,32 +39,10 @@ func (c *comparison) tpcb() {
 	}
 }
 
-// loadTPCB makes and fills pgbench's tables: its own loader adds the primary keys behind the rows.
+// loadTPCB has pgbench make and fill its tables.
 func loadTPCB(s system, scale int) error {
-	ctx := context.Background()
-	conn, err := pgx.Connect(ctx, s.dsn())
-	if err != nil {
-		return err
-	}
-	defer conn.Close(ctx)
-	statements := []string{
-		"DROP TABLE IF EXISTS pgbench_accounts", "DROP TABLE IF EXISTS pgbench_branches",
-		"DROP TABLE IF EXISTS pgbench_tellers", "DROP TABLE IF EXISTS pgbench_history",
-		"CREATE TABLE pgbench_accounts (aid int PRIMARY KEY, bid int, abalance int, filler char(84))",
-		"CREATE TABLE pgbench_branches (bid int PRIMARY KEY, bbalance int, filler char(88))",
-		"CREATE TABLE pgbench_tellers (tid int PRIMARY KEY, bid int, tbalance int, filler char(84))",
-		"CREATE TABLE pgbench_history (tid int, bid int, aid int, delta int, mtime timestamp, filler char(22))",
-		fmt.Sprintf("INSERT INTO pgbench_branches SELECT g, 0, '' FROM generate_series(1, %d) AS s(g)", scale),
-		fmt.Sprintf("INSERT INTO pgbench_tellers SELECT g, (g - 1) / 10 + 1, 0, '' FROM generate_series(1, %d) AS s(g)", 10*scale),
-	}
-	for first := 1; first <= 100_000*scale; first += 10_000 {
-		statements = append(statements, fmt.Sprintf(
-			"INSERT INTO pgbench_accounts SELECT g, (g - 1) / 100000 + 1, 0, '' FROM generate_series(%d, %d) AS s(g)", first, first+9999))
-	}
-	for _, sql := range statements {
-		if _, err := conn.Exec(ctx, sql); err != nil {
-			return fmt.Errorf("%s: %w", sql, err)
-		}
+	if out, err := exec.Command("pgbench", "-i", "-q", "-s", strconv.Itoa(scale), s.dsn()).CombinedOutput(); err != nil {
+		return fmt.Errorf("pgbench -i: %w\n%s", err, out)
 	}
 	return nil
 }
