@@ -16,20 +16,15 @@ type Violation struct {
 // new descriptor.
 func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 	var list []Violation
-	containsNulls := func(i int) *pgerror.Error {
-		err := ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of relation \"%s\" contains null values", t.Columns[i].Name, t.Name)
-		err.Column = t.Columns[i].Name
-		return err
-	}
 	for _, i := range c.Empty {
-		list = append(list, Violation{Err: containsNulls(i)})
+		list = append(list, Violation{Err: ContainsNulls(t, t.Columns[i].Name)})
 	}
 	for _, i := range c.NotNull {
 		filter, err := expr.NewIsNull(expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name), false)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, Violation{filter, containsNulls(i)})
+		list = append(list, Violation{filter, ContainsNulls(t, t.Columns[i].Name)})
 	}
 	for _, i := range c.Checks {
 		check := &t.Checks[i]
@@ -45,4 +40,11 @@ func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 		list = append(list, Violation{filter, failure})
 	}
 	return list, nil
+}
+
+// ContainsNulls is the error of a change of a table whose rows have NULL in a column that is to be NOT NULL: 23502.
+func ContainsNulls(t *catalog.Table, column string) *pgerror.Error {
+	err := ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of relation \"%s\" contains null values", column, t.Name)
+	err.Column = column
+	return err
 }

@@ -16,6 +16,24 @@ func (a *alterer) inAddedKey(column int) bool {
 	return x != nil && slices.Contains(x.Columns(), column)
 }
 
+// keyRows gives rows with hidden keys their primary key, in place of an index for it, where that is new or they are written anew anyway. So
+// tables that are filled first, as pg_dump and pgbench do it, are as those that were made with their keys. Rows in groups keep theirs.
+func (a *alterer) keyRows() error {
+	t := a.table
+	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Primary && !x.Deferrable && (x.OID == 0 || a.plan.Spec.Rekeyed) })
+	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden {
+		return nil
+	}
+	hidden := t.PrimaryKey[0]
+	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
+	t.Indexes = slices.Delete(t.Indexes, i, i+1)
+	a.reinsert()
+	if slices.Contains(t.PrimaryKey, hidden) {
+		return pgerror.NotSupported("a primary key with the hidden column %q", t.Columns[hidden].Name)
+	}
+	return a.removeColumn(hidden, false)
+}
+
 // useIndex makes a constraint of a unique index that the table has: ADD CONSTRAINT ... USING INDEX.
 func (a *alterer) useIndex(con *ast.Constraint) error {
 	t := a.table

@@ -42,6 +42,9 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		if err := a.action(action); err != nil {
 			return nil, err
 		}
+		if err := a.keyRows(); err != nil {
+			return nil, err
+		}
 	}
 	if err := a.finish(ctx); err != nil {
 		return nil, err

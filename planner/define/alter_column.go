@@ -80,34 +80,39 @@ func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
 }
 
 func (a *alterer) dropColumn(x *ast.DropColumn) error {
-	t := a.table
 	i := a.find(x.Name.Name)
 	if i < 0 {
 		if x.IfExists {
-			a.plan.Notices = append(a.plan.Notices, skipping("column %q of relation %q does not exist", x.Name.Name, t.Name))
+			a.plan.Notices = append(a.plan.Notices, skipping("column %q of relation %q does not exist", x.Name.Name, a.table.Name))
 			return nil
 		}
 		_, err := a.existing(x.Name)
 		return err
 	}
-	if err := a.freeOfPolicies(i, x.Cascade); err != nil {
+	return a.removeColumn(i, x.Cascade)
+}
+
+// removeColumn takes a column from the table, with what needs it, or is refused for that.
+func (a *alterer) removeColumn(i int, cascade bool) error {
+	t := a.table
+	if err := a.freeOfPolicies(i, cascade); err != nil {
 		return a.binder.Denied(err)
 	}
-	if err := a.freeOfViews(i, x.Cascade); err != nil {
+	if err := a.freeOfViews(i, cascade); err != nil {
 		return a.binder.Denied(err)
 	}
-	if err := a.freeOfGenerated(i, x.Cascade); err != nil {
+	if err := a.freeOfGenerated(i, cascade); err != nil {
 		return err
 	}
-	if err := a.freeOfDefaults(i, x.Cascade); err != nil {
+	if err := a.freeOfDefaults(i, cascade); err != nil {
 		return err
 	}
 	column := "column " + t.Columns[i].Name + " of table " + a.binder.Shown(a.base)
-	if err := a.freeOfReferrers(func(k *catalog.ForeignKey) bool { return slices.Contains(k.To, i) }, x.Cascade, column, column); err != nil {
+	if err := a.freeOfReferrers(func(k *catalog.ForeignKey) bool { return slices.Contains(k.To, i) }, cascade, column, column); err != nil {
 		return err
 	}
 	if slices.Contains(t.PrimaryKey, i) {
-		if err := a.dropKey(x.Cascade); err != nil {
+		if err := a.dropKey(cascade); err != nil {
 			return err
 		}
 	}
@@ -123,11 +128,11 @@ func (a *alterer) dropColumn(x *ast.DropColumn) error {
 		}
 	}
 	t.Checks = kept
-	if err := a.dropRelations(i, x.Cascade); err != nil {
+	if err := a.dropRelations(i, cascade); err != nil {
 		return err
 	}
 	old := t.Columns[i]
-	t.Columns[i] = catalog.Column{Name: fmt.Sprintf("........pg.dropped.%d........", i+1), Type: old.Type, Dropped: true, Missing: old.Missing}
+	t.Columns[i] = catalog.Column{Name: fmt.Sprintf("........pg.dropped.%d........", i+1), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.replace = true, true
 	return nil
 }

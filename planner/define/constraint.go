@@ -74,8 +74,8 @@ func (d *definer) keyColumns(con *ast.Constraint) ([]int, error) {
 	return out, nil
 }
 
-// setKey sets the primary key. Objects that have one already keep theirs, and two rows may have the same deferrable one for some
-// time: it is a constraint then.
+// setKey sets the primary key. Objects that have one already keep theirs (but see keyRows), and two rows may have the same deferrable
+// one for some time: it is a constraint then.
 func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	t := d.table
 	if d.keyed {

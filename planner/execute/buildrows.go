@@ -262,8 +262,7 @@ func (b *building) buildNow(ctx context.Context, e *Execution, rows []seenRow) e
 	for _, x := range b.indexes {
 		missing, taken, err := sub.withoutEntries(ctx, b.table, x, changes)
 		if taken != nil {
-			taken.Message, taken.Detail = "could not create unique index \""+x.Name+"\"", strings.TrimSuffix(taken.Detail, "already exists.")+"is duplicated."
-			return taken
+			return errDuplicated(taken)
 		}
 		if err == nil {
 			err = sub.keepEntries(ctx, b.table, x, missing)
@@ -314,4 +313,14 @@ func (e *Execution) withoutEntries(ctx context.Context, t *catalog.Table, x *cat
 		}
 	}
 	return missing, nil, nil
+}
+
+// errDuplicated words the error of a duplicate key as that of an index which is being built.
+func errDuplicated(taken *pgerror.Error) *pgerror.Error {
+	e := *taken
+	e.Message = "could not create unique index \"" + e.Constraint + "\""
+	if key, found := strings.CutSuffix(e.Detail, "already exists."); found {
+		e.Detail = key + "is duplicated."
+	}
+	return &e
 }

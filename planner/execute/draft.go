@@ -207,6 +207,7 @@ func (t *Transaction) commitSchema(ctx context.Context) error {
 	switch {
 	case err == nil:
 		t.draft.Commit(ctx)
+		t.awaitLoads(ctx)
 	case !errors.As(err, &answered) || answered.Code == pgerror.StatementCompletionUnknown:
 		t.draft.Abandon()
 	}

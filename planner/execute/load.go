@@ -266,20 +266,15 @@ func (l *loading) duplicate(i int, row *spilled.Row) error {
 
 // occupied reports whether there may be objects in the range of a load.
 func (l *loading) occupied(ctx context.Context, one *load) (bool, error) {
-	e, program := l.in.e, keyAnd(one.of, nil)
+	e := l.in.e
 	parts, err := e.partitions()
 	if err != nil {
 		return false, err
 	}
 	for _, p := range parts {
-		chunk, err := e.x.read(ctx, nil, p, one.of, &command.Read{
-			Table: one.of.ID, Schema: one.of.Version, Spans: []command.Span{one.rows.Span()}, Program: command.EncodeProgram(&program), Limit: 1,
-		}, e.facts)
+		chunk, err := e.x.firstOf(ctx, p, one, e.facts)
 		if err != nil {
 			return false, err
-		}
-		if !chunk.Cursor.IsZero() {
-			e.x.deps.Partitions.CloseCursor(p, chunk.Cursor)
 		}
 		if len(chunk.Rows) > 0 || !chunk.Cursor.IsZero() || chunk.Refusal != nil || chunk.Err != nil {
 			return true, nil

@@ -294,6 +294,33 @@ func (t *Transaction) stage(ctx context.Context, objects []*footprint.Object, st
 	}
 }
 
+// awaitLoads returns when the partitions have put the rows of the committed loads in their places, or when that cannot be told. Until
+// then reads by keys wait, and who has changed a table expects to be able to use it.
+func (t *Transaction) awaitLoads(ctx context.Context) {
+	for _, one := range t.loads.list {
+		for _, p := range t.x.deps.Catalog.Catalog().Partitions {
+			if one.rows.Count() == 0 {
+				break
+			}
+			if _, err := t.x.firstOf(ctx, p.ID, one, nil); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// firstOf reads the key of the first object that a partition has in the range of a load. The chunk's cursor is closed.
+func (x *Executor) firstOf(ctx context.Context, p object.PartitionID, one *load, f *facts) (*command.Chunk, error) {
+	program := keyAnd(one.of, nil)
+	chunk, err := x.read(ctx, nil, p, one.of, &command.Read{
+		Table: one.of.ID, Schema: one.of.Version, Spans: []command.Span{one.rows.Span()}, Program: command.EncodeProgram(&program), Limit: 1,
+	}, f)
+	if err == nil && !chunk.Cursor.IsZero() {
+		x.deps.Partitions.CloseCursor(p, chunk.Cursor)
+	}
+	return chunk, err
+}
+
 // keyTaken is the error about an object of a load that another transaction has created meanwhile. All that this one has
 // read was found unchanged before.
 func (t *Transaction) keyTaken(o *footprint.Object) error {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -221,5 +222,12 @@ func (e *Execution) refill(ctx context.Context, a *plan.AlterTable, t *catalog.T
 		return err
 	}
 	sub.prepare()
-	return sub.begin(ctx)
+	err = sub.begin(ctx)
+	switch refusal := pgerror.As(err); { // the client has inserted nothing
+	case duplicates(err):
+		return errDuplicated(refusal)
+	case refusal != nil && refusal.Code == pgerror.NotNullViolation && refusal.Column != "":
+		return command.ContainsNulls(t, refusal.Column)
+	}
+	return err
 }
