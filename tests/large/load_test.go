@@ -169,8 +169,7 @@ func TestRestore(t *testing.T) {
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_name_key UNIQUE (name)", "")
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_pkey PRIMARY KEY (parent)", "could not create unique index")
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_pkey PRIMARY KEY (id)", "")
-	l.does("CREATE TABLE keyed (id int PRIMARY KEY); INSERT INTO keyed SELECT generate_series(0, 99)", "")
-	l.finds("SELECT count(*) FROM t JOIN keyed k USING (id) WHERE t._partition = k._partition", 100) // as if it had always had its key
+	l.does("SELECT _id FROM t", "42703") // the rows have no hidden keys any more
 	l.does("ALTER TABLE ONLY t ADD CONSTRAINT t_fkey FOREIGN KEY (parent) REFERENCES t (id)", "")
 	l.loads("t", 10_000, 10_000, "", "a foreign key to itself")
 	l.finds("SELECT id FROM t WHERE name = 'name 9999'", 9999)
