@@ -26,8 +26,8 @@ type temporary struct {
 	schema string // its name
 	made   bool   // it may be there
 	// onCommit says what is to be done with tables, where that is something, and dirty which have been written since.
-	onCommit map[object.TableID]ast.OnCommit
-	dirty    map[object.TableID]bool
+	onCommit map[object.OID]ast.OnCommit
+	dirty    map[object.OID]bool
 }
 
 // temporarySchema names the schema of a session. Process ids come again when a node starts anew, so the name has that
@@ -112,17 +112,17 @@ func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 		}
 		if t := s.known().Names[catalog.Name{Schema: schema.ID, Name: name}]; t != nil {
 			if s.temporary.onCommit == nil {
-				s.temporary.onCommit, s.temporary.dirty = make(map[object.TableID]ast.OnCommit), make(map[object.TableID]bool)
+				s.temporary.onCommit, s.temporary.dirty = make(map[object.OID]ast.OnCommit), make(map[object.OID]bool)
 			}
-			s.temporary.onCommit[t.ID], s.temporary.dirty[t.ID] = does, does == ast.DropAtCommit
+			s.temporary.onCommit[t.OID], s.temporary.dirty[t.OID] = does, does == ast.DropAtCommit
 		}
 	}
 	if p == nil || p.Reads || len(s.temporary.onCommit) == 0 {
 		return
 	}
 	for _, t := range p.Tables {
-		if s.temporary.onCommit[t.ID] != ast.PreserveRows {
-			s.temporary.dirty[t.ID] = true
+		if s.temporary.onCommit[t.OID] != ast.PreserveRows {
+			s.temporary.dirty[t.OID] = true
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (s *Session) endTemporary(ctx context.Context) error {
 	}
 	for id := range s.temporary.dirty {
 		delete(s.temporary.dirty, id)
-		t := s.known().Tables[id]
+		t := s.known().TableByOID(id)
 		if t == nil { // it was dropped, or never committed
 			delete(s.temporary.onCommit, id)
 			continue

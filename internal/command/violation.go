@@ -36,8 +36,7 @@ func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 		if err != nil {
 			return nil, err
 		}
-		failure := ConstraintError(pgerror.CheckViolation, t, check.Name, "check constraint \"%s\" of relation \"%s\" is violated by some row", check.Name, t.Name)
-		list = append(list, Violation{filter, failure})
+		list = append(list, Violation{filter, CheckBroken(t, check.Name)})
 	}
 	return list, nil
 }
@@ -47,4 +46,9 @@ func ContainsNulls(t *catalog.Table, column string) *pgerror.Error {
 	err := ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of relation \"%s\" contains null values", column, t.Name)
 	err.Column = column
 	return err
+}
+
+// CheckBroken is the error of a change of a table that has a row which breaks a CHECK constraint: 23514.
+func CheckBroken(t *catalog.Table, name string) *pgerror.Error {
+	return ConstraintError(pgerror.CheckViolation, t, name, "check constraint \"%s\" of relation \"%s\" is violated by some row", name, t.Name)
 }

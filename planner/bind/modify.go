@@ -176,7 +176,7 @@ func (m *modification) rekeys(a *assigner) (bool, error) {
 			return true, nil
 		}
 	}
-	return false, nil
+	return plan.RegeneratesKey(a.table, a.plain())
 }
 
 // Named are the objects that the condition means, which is about the table alone.
@@ -536,6 +536,9 @@ func (a *assigner) others() []command.Assignment {
 // row that was to be created begins at excluded, and has the values of the one that is there in the columns of
 // the arbiter.
 func (a *assigner) inPlace(arbiter []int, excluded int) (bool, error) {
+	if rekeys, err := plan.RegeneratesKey(a.table, a.plain()); rekeys || err != nil {
+		return false, err
+	}
 	for _, s := range a.set {
 		if s.serial {
 			return false, nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -63,7 +64,7 @@ func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewVal
 	}
 	for i := len(old.Columns); i < len(row); i++ {
 		var err error
-		if row[i], err = defaultOf(&t.Columns[i]); err != nil {
+		if row[i], err = firstValue(&t.Columns[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -78,4 +79,16 @@ func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewVal
 	b.program(&n.Program)
 	p := &plan.Plan{Tag: "INSERT", Root: n}
 	return p, b.finish(p)
+}
+
+// firstValue is what rows that were there before it have in a new column; nil: NULL. Its default may be another one by now.
+func firstValue(c *catalog.Column) (expr.Expr, error) {
+	switch {
+	case c.Hidden && !c.Dropped:
+		return defaultOf(c)
+	case c.Missing == nil:
+		return nil, nil
+	}
+	v, _, err := datum.DecodeDatum(c.Missing)
+	return expr.NewConst(v, c.Type), err
 }

@@ -21,7 +21,7 @@ func (a *alterer) inAddedKey(column int) bool {
 func (a *alterer) keyRows() error {
 	t := a.table
 	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Primary && !x.Deferrable && (x.OID == 0 || a.plan.Spec.Rekeyed) })
-	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden {
+	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden || !a.plan.Spec.Rekeyed && hasUnchecked(t) {
 		return nil
 	}
 	hidden := t.PrimaryKey[0]
@@ -32,6 +32,13 @@ func (a *alterer) keyRows() error {
 		return pgerror.NotSupported("a primary key with the hidden column %q", t.Columns[hidden].Name)
 	}
 	return a.removeColumn(hidden, false)
+}
+
+// hasUnchecked reports whether rows of a table may break a condition that is NOT VALID: they could not be inserted again.
+func hasUnchecked(t *catalog.Table) bool {
+	notValid := func(c catalog.Check) bool { return c.NotValid }
+	return slices.ContainsFunc(t.Checks, notValid) ||
+		slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Domain != nil && slices.ContainsFunc(c.Domain.Checks, notValid) })
 }
 
 // useIndex makes a constraint of a unique index that the table has: ADD CONSTRAINT ... USING INDEX.

@@ -88,7 +88,9 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		if err := look(ctx, len(rows)); err != nil {
 			return err
 		}
-		old[k.entry], rows[k.row] = true, true
+		if k.row.Table() == table.ID { // else the table was written anew since, with all its entries
+			old[k.entry], rows[k.row] = true, true
+		}
 	}
 	delete(old, "")
 	stale, err := sorted(ctx, maps.Keys(old), cmp.Compare[object.ID])

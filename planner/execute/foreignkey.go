@@ -259,8 +259,13 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 			return err
 		}
 	}
-	m.Program.Encoded = command.EncodeProgram(&m.Program.Program)
-	if err := sub.modify(ctx, m); err != nil || action != catalog.SetDefault {
+	if slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
+		err = sub.updateKeys(ctx, m)
+	} else {
+		m.Program.Encoded = command.EncodeProgram(&m.Program.Program)
+		err = sub.modify(ctx, m)
+	}
+	if err != nil || action != catalog.SetDefault {
 		return err
 	}
 	return e.followParent(ctx, parent, r, catalog.NoAction, lost) // the default may be the key that is gone
@@ -274,8 +279,6 @@ func followed(r catalog.Referrer, action catalog.ReferentialAction, parent *cata
 		set[i].Column = c
 		var err error
 		switch {
-		case slices.Contains(r.Table.PrimaryKey, c):
-			return nil, pgerror.NotSupported("an update of the primary key by foreign key %q", r.Key.Name)
 		case action == catalog.Cascade:
 			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -65,4 +66,31 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 	}
 	in := &insertion{e: e, n: &plan.Insert{Table: t}, made: r.made}
 	return in.create(ctx, nil)
+}
+
+// updateKeys carries out an update that sets columns of the primary key, which partitions cannot: a scan gives each row as it will be, and as it is.
+func (e *Execution) updateKeys(ctx context.Context, m *plan.Modify) error {
+	t := m.Table
+	old := make([]expr.Expr, len(t.Columns))
+	for i := range old {
+		if c := &t.Columns[i]; c.Dropped {
+			old[i] = expr.NewConst(datum.Null, c.Type)
+		} else {
+			old[i] = expr.NewColumn(i, c.Type, c.Name)
+		}
+	}
+	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
+	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
+	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old)}
+	for _, s := range m.Program.Set {
+		c := &t.Columns[s.Column]
+		scan.Program.Project[s.Column] = s.Value
+		s.Value = expr.NewColumn(len(old)+len(catalog.SystemColumns)+s.Column, c.Type, c.Name)
+		rows.Program.Set = append(rows.Program.Set, s)
+	}
+	scan.Program.Encoded, rows.Program.Encoded = command.EncodeProgram(&scan.Program.Program), command.EncodeProgram(&rows.Program.Program)
+	if err := rows.UseRules(); err != nil {
+		return err
+	}
+	return e.modifyRows(ctx, rows)
 }

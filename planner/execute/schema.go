@@ -228,6 +228,8 @@ func (e *Execution) refill(ctx context.Context, a *plan.AlterTable, t *catalog.T
 		return errDuplicated(refusal)
 	case refusal != nil && refusal.Code == pgerror.NotNullViolation && refusal.Column != "":
 		return command.ContainsNulls(t, refusal.Column)
+	case refusal != nil && refusal.Code == pgerror.CheckViolation && refusal.Table != "":
+		return command.CheckBroken(t, refusal.Constraint)
 	}
 	return err
 }

@@ -81,3 +81,9 @@ func Regenerates(t *catalog.Table, set []command.Assignment) (columns []int, err
 	}
 	return columns, err
 }
+
+// RegeneratesKey reports whether a generated column of the primary key changes where others are set.
+func RegeneratesKey(t *catalog.Table, set []command.Assignment) (bool, error) {
+	columns, err := Regenerates(t, set)
+	return slices.ContainsFunc(columns, func(c int) bool { return slices.Contains(t.PrimaryKey, c) }), err
+}

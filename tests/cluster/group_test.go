@@ -120,6 +120,27 @@ func moveLargeGroup(t *testing.T, cluster *harness.Cluster) {
 	})
 }
 
+// TestCascadesChangeGroups holds that rows follow the key that they refer to into its group, with either kind of primary key.
+func TestCascadesChangeGroups(t *testing.T) {
+	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
+	const with = " WITH (placement = 'least_loaded', 'placement.group_name' = 'rooms', 'placement.group' = "
+	for _, sql := range []string{
+		"CREATE TABLE room (id text PRIMARY KEY)" + with + "'id')",
+		"CREATE TABLE message (id int PRIMARY KEY, room text NOT NULL REFERENCES room ON UPDATE CASCADE)" + with + "'room')",
+		"CREATE TABLE member (room text REFERENCES room ON UPDATE CASCADE, who text, PRIMARY KEY (room, who))" + with + "'room')",
+		"INSERT INTO room VALUES ('a'), ('b'); INSERT INTO message VALUES (1, 'a'), (2, 'a'), (3, 'b'); INSERT INTO member VALUES ('a', 'me'), ('b', 'me')",
+		"UPDATE room SET id = 'c' WHERE id = 'a'",
+	} {
+		harness.MustExec(t, conn, sql)
+	}
+	var got string
+	err := conn.QueryRow(context.Background(), `SELECT string_agg(r.id || m.id, ' ' ORDER BY m.id) FROM room r JOIN message m ON m.room = r.id JOIN member w ON w.room = r.id
+		WHERE m.id IN (1, 2, 3) AND m._partition = r._partition AND w._partition = r._partition`).Scan(&got)
+	if err != nil || got != "c1 c2 b3" {
+		t.Errorf("together are %q: %v", got, err)
+	}
+}
+
 // TestMovesWaitForLocks holds that a move to another Raft group takes no locks away: what is free goes on, the rest follows when
 // the transaction has ended, and that commits.
 func TestMovesWaitForLocks(t *testing.T) {
