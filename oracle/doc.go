@@ -54,7 +54,7 @@
 // while there is room for one batch may exceed the 256 by its own.) What a departure
 // has no room for follows in a batch that is logged by the entry that finishes the
 // one before. Ids without an object are told as NotFound and keep nobody from moving.
-// Requests of several calls are several.
+// Those that transactions have locked stay, and are told as Locked: their sender asks again. Requests of several calls are several.
 //
 // A group that is too large for one step is copied by batch after batch, and lives at its source until one switches. Then its move has
 // ended; a last batch has the source discard the rows, and until then the group moves no further.
