@@ -51,7 +51,8 @@ func (r *roles) watch(g *replication.Group, members []object.PartitionID) {
 	changes, stop := g.Roles()
 	r.running.Go(func() {
 		defer stop()
-		(&roleLog{log: log, what: what, self: r.self, logged: g.Leader()}).follow(r.ctx, changes)
+		role := g.Role()
+		(&roleLog{log: log, what: what, self: r.self, logged: role.Leader, term: role.Term}).follow(r.ctx, changes)
 	})
 }
 
