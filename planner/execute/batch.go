@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -167,7 +168,8 @@ func (mv *mover) awaitLocked(ctx context.Context) error {
 	waiting, stop := lockTime(ctx, mv.e.settings.LockTimeout)
 	defer stop()
 	search := *mv.moveSearch // mv is in the middle of its own
-	search.asks = nil
+	search.asks, search.asked, search.memory = nil, 0, memory.Hold{Account: mv.memory.Account}
+	defer search.memory.Release()
 	again := newMover(&search, mv.results)
 	for again.locked, mv.locked = mv.locked, nil; again.locked != nil; mv.notice = again.notice {
 		if err := sleep(waiting, lockedPause); err != nil {
@@ -175,6 +177,7 @@ func (mv *mover) awaitLocked(ctx context.Context) error {
 		}
 		ids := again.locked
 		again.locked, again.groups = nil, nil
+		again.memory.Release()
 		if err := again.reconsider(ctx, ids); err != nil {
 			return err
 		}
