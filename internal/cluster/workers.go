@@ -8,8 +8,8 @@ import (
 // maxIdleWorkers bounds the goroutines that wait for the calls of one connection.
 const maxIdleWorkers = 32
 
-// workers runs each function on a goroutine of its own, and uses these again: to grow the stack of a new one is
-// a fifth of what a short read costs the node that answers it. run and close belong to one goroutine.
+// workers runs each function on a goroutine of its own, and uses these again: to grow the stack of each new one took
+// 3 to 5 % of a cluster's processor time. run and close belong to one goroutine.
 type workers struct {
 	work    chan func() // to those that are idle
 	idle    atomic.Int32

@@ -56,5 +56,5 @@ func (t *Table) skip(r *Request, counts func(*owner) bool) {
 			}
 		}
 	}
-	r.Spans = slices.DeleteFunc(r.Spans, func(s command.Span) bool { return slices.ContainsFunc(taken, s.Overlaps) })
+	r.Spans = slices.DeleteFunc(r.Spans, command.NewSpanSet(taken).Overlaps)
 }

@@ -25,13 +25,19 @@ func (a *alterer) keyRows() error {
 		return nil
 	}
 	hidden := t.PrimaryKey[0]
-	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
-	t.Indexes = slices.Delete(t.Indexes, i, i+1)
+	a.keyByIndex(i)
 	a.reinsert()
 	if slices.Contains(t.PrimaryKey, hidden) {
 		return pgerror.NotSupported("a primary key with the hidden column %q", t.Columns[hidden].Name)
 	}
 	return a.removeColumn(hidden, false)
+}
+
+// keyByIndex has rows named by the columns of an index, which goes.
+func (a *alterer) keyByIndex(i int) {
+	t := a.table
+	t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
+	t.Indexes = slices.Delete(t.Indexes, i, i+1)
 }
 
 // hasUnchecked reports whether rows of a table may break a condition that is NOT VALID: they could not be inserted again.

@@ -167,7 +167,6 @@ func (a *alterer) ungroup() {
 		return
 	}
 	if i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Primary }); i >= 0 {
-		t.PrimaryKey, t.KeyName = t.Indexes[i].Columns(), t.Indexes[i].Name
-		t.Indexes = slices.Delete(t.Indexes, i, i+1)
+		a.keyByIndex(i)
 	}
 }

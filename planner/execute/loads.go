@@ -298,10 +298,10 @@ func (t *Transaction) stage(ctx context.Context, objects []*footprint.Object, st
 // then reads by keys wait, and who has changed a table expects to be able to use it.
 func (t *Transaction) awaitLoads(ctx context.Context) {
 	for _, one := range t.loads.list {
+		if one.rows.Count() == 0 {
+			continue
+		}
 		for _, p := range t.x.deps.Catalog.Catalog().Partitions {
-			if one.rows.Count() == 0 {
-				break
-			}
 			if _, err := t.x.firstOf(ctx, p.ID, one, nil); err != nil {
 				return
 			}
