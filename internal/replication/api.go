@@ -159,7 +159,7 @@ type Limits struct {
 	// returns cluster.ErrOverloaded at the bound. Defaults: 16 MiB and 65536.
 	QueueBytes    int
 	QueueCommands int
-	// SnapshotBytes and SnapshotEntries: after so much log, the state is flushed and
+	// SnapshotBytes and SnapshotEntries: after so much log, the state is synced and
 	// the log is truncated. Defaults: 32 MiB and 20000.
 	SnapshotBytes   int64
 	SnapshotEntries uint64

@@ -352,7 +352,7 @@ type snapshot struct {
 	index uint64 // applied
 }
 
-// Persist flushes the state store. It writes nothing to the sink: see
+// Persist syncs the state store. It writes nothing to the sink: see
 // snapshotStore.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	own, ok := sink.(*snapshotSink)
@@ -360,7 +360,7 @@ func (s snapshot) Persist(sink raft.SnapshotSink) error {
 		return fmt.Errorf("snapshot sink is a %T", sink)
 	}
 	own.local, own.state = true, s.index
-	return s.g.host.cfg.State.Flush(s.g.ctx)
+	return s.g.host.cfg.State.Sync(s.g.ctx)
 }
 
 // Release does nothing.

@@ -383,7 +383,7 @@ func (g *Group) compactLoop() {
 	}
 }
 
-// Compact flushes the state and truncates the log now.
+// Compact syncs the state and truncates the log now.
 func (g *Group) Compact(ctx context.Context) error {
 	err := g.await(ctx, g.raft.Snapshot())
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) {

@@ -309,6 +309,7 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	if upper != nil {
 		to = b.content.key(nil, kindUser, b.part, upper)
 	}
+	b.space.store.deletedRange()
 	if b.passes() {
 		r := keyRange{from, to}
 		b.changes.deleteIn(r)

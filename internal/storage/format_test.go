@@ -58,13 +58,13 @@ func TestNewerFormats(t *testing.T) {
 	}
 }
 
-func TestFlushesAreShared(t *testing.T) { synctest.Test(t, testFlushesAreShared) }
+func TestSyncsAreShared(t *testing.T) { synctest.Test(t, testSyncsAreShared) }
 
-func testFlushesAreShared(t *testing.T) {
+func testSyncsAreShared(t *testing.T) {
 	goOn := make(chan struct{})
-	flushes := 0
-	q := &flushQueue{flush: func() error {
-		flushes++
+	syncs := 0
+	q := &syncQueue{sync: func() error {
+		syncs++
 		<-goOn
 		return nil
 	}}
@@ -83,8 +83,8 @@ func testFlushesAreShared(t *testing.T) {
 		}
 	}
 	q.close()
-	if flushes != 2 {
-		t.Errorf("%d flushes for 11 callers", flushes)
+	if syncs != 2 {
+		t.Errorf("%d syncs for 11 callers", syncs)
 	}
 	if err := q.wait(t.Context()); !errors.Is(err, ErrClosed) {
 		t.Errorf("after close: %v", err)

@@ -63,7 +63,8 @@ type Store struct {
 	opened  atomic.Bool // Open has succeeded
 	stalled atomic.Bool
 	spare   *spare // nil: none is made
-	flushes flushQueue
+	syncs   syncQueue
+	ranges  atomic.Int64 // that were deleted; see deletedRange
 }
 
 // Open opens or creates the store in a folder. The error is ErrLocked,
@@ -74,7 +75,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{opts: opts, dir: dir, failed: make(chan struct{}), spaces: make(map[object.GroupID]*Space)}
-	s.flushes.flush = s.flushNow
+	s.syncs.sync = s.syncNow
 	if opts.ForLog {
 		s.spare = newSpare(opts.FS, dir, int64(opts.MemTableBytes))
 	}
@@ -159,7 +160,9 @@ func (s *Store) pebbleOptions() *pebble.Options {
 		o.Levels[i].IndexBlockSize = 64 << 10
 	}
 	o.TargetFileSizes[0] = 4 << 20
-	o.FlushDelayDeleteRange = 10 * time.Second
+	o.FlushDelayDeleteRange = fewRangesDelay
+	// Else a whole file of the log is written at once when the next one begins: commits wait for that, and so do the syncs of the Raft log.
+	o.WALBytesPerSync = 512 << 10
 	o.Experimental.SpanPolicyFunc = newRegions(s.opts.MemTableBytes).policy
 	return o
 }
@@ -287,7 +290,7 @@ func (s *Store) Close() error {
 // finish waits for what is under way, and closes the database. It may never return where
 // the store fails.
 func (s *Store) finish() error {
-	s.flushes.close()
+	s.syncs.close()
 	if err := s.Err(); err != nil {
 		return err
 	}
@@ -319,11 +322,29 @@ func (s *Store) shut() bool {
 	return !was
 }
 
-// Flush writes what is in memory to disk. When it returns, everything that was
-// committed before the call is durable. Calls that come together share the work.
-func (s *Store) Flush(ctx context.Context) error { return s.flushes.wait(ctx) }
+// Sync returns when everything that was committed before the call is durable. Calls that come
+// together share the work.
+func (s *Store) Sync(ctx context.Context) error { return s.syncs.wait(ctx) }
 
-func (s *Store) flushNow() error {
+func (s *Store) syncNow() error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	if err := s.writeThrough(); err != nil {
+		return err
+	}
+	b := s.db.NewBatch()
+	defer b.Close()
+	if err := b.LogData(nil, nil); err != nil {
+		return err
+	}
+	return s.write(b, Sync)
+}
+
+// Flush is Sync that also writes what is in memory to table files. That costs far more: these are compacted with
+// all that they overlap, however little they hold.
+func (s *Store) Flush(ctx context.Context) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
@@ -338,9 +359,30 @@ func (s *Store) flushNow() error {
 	select {
 	case <-done:
 		return nil
+	case <-ctx.Done():
+		return ctx.Err()
 	case <-s.failed:
 		return s.failure
 	}
+}
+
+// After each deletion of a range Pebble sorts all that are in the memtable again. So that is flushed soon where they are
+// many. Where they are few it is flushed later, to give the disk's room back.
+const (
+	manyRanges      = 256
+	manyRangesDelay = 10 * time.Second
+	fewRangesDelay  = time.Minute
+)
+
+// deletedRange counts the deletion of a range.
+func (s *Store) deletedRange() {
+	if s.opts.ForLog || s.ranges.Add(1) != manyRanges {
+		return
+	}
+	time.AfterFunc(manyRangesDelay, func() {
+		s.ranges.Store(0)
+		_ = s.Flush(context.Background()) // it fails if the store does, or is closed
+	})
 }
 
 // writeThrough has Pebble have all that was committed before the call. The caller has entered the

@@ -242,6 +242,11 @@ func TestDurability(t *testing.T) {
 	put(t, sp, storage.Sync, "synced", "1")
 	put(t, sp, storage.NoSync, "lost", "1")
 	crashed := disk.Crash()
+	if err := s.Sync(t.Context()); err != nil || s.Stats().Flushes > 0 {
+		t.Fatal(err, s.Stats())
+	}
+	synced := disk.Crash()
+	put(t, sp, storage.NoSync, "lost", "2")
 	if err := s.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -256,9 +261,10 @@ func TestDurability(t *testing.T) {
 		want string
 	}{
 		"power loss":             {crashed, "synced=1"},
-		"power loss after flush": {flushed, "lost=1 synced=1"},
-		"closed":                 {disk, "late=1 lost=1 synced=1"},
-		"killed":                 {killed, "lost=1 synced=1"},
+		"power loss after sync":  {synced, "lost=1 synced=1"},
+		"power loss after flush": {flushed, "lost=2 synced=1"},
+		"closed":                 {disk, "late=1 lost=2 synced=1"},
+		"killed":                 {killed, "lost=2 synced=1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, c.disk)
@@ -560,7 +566,7 @@ func TestClosed(t *testing.T) {
 	_, err1 := sp.Snapshot()
 	_, err2 := sp.NewIterator(nil, nil)
 	_, _, err3 := b.Get(nil, []byte("a"))
-	for _, err := range []error{err1, err2, err3, b.Commit(storage.Sync), s.Flush(context.Background())} {
+	for _, err := range []error{err1, err2, err3, b.Commit(storage.Sync), s.Sync(context.Background()), s.Flush(context.Background())} {
 		if !errors.Is(err, storage.ErrClosed) {
 			t.Errorf("got %v, want ErrClosed", err)
 		}

@@ -5,31 +5,31 @@ import (
 	"sync"
 )
 
-// flushQueue lets callers who want everything flushed that was committed before
-// their call share flushes: who comes while one runs gets the next.
-type flushQueue struct {
-	flush func() error
+// syncQueue lets callers who want everything on disk that was committed before
+// their call share syncs: who comes while one runs gets the next.
+type syncQueue struct {
+	sync func() error
 
 	mu      sync.Mutex // guards what follows
 	running bool
 	closed  bool
-	next    *flushRound
+	next    *syncRound
 	idle    sync.WaitGroup
 }
 
-type flushRound struct {
+type syncRound struct {
 	done chan struct{}
 	err  error // written before done is closed
 }
 
-func (q *flushQueue) wait(ctx context.Context) error {
+func (q *syncQueue) wait(ctx context.Context) error {
 	q.mu.Lock()
 	if q.closed {
 		q.mu.Unlock()
 		return ErrClosed
 	}
 	if q.next == nil {
-		q.next = &flushRound{done: make(chan struct{})}
+		q.next = &syncRound{done: make(chan struct{})}
 	}
 	round := q.next
 	if !q.running {
@@ -45,8 +45,8 @@ func (q *flushQueue) wait(ctx context.Context) error {
 	}
 }
 
-// run flushes until nobody waits.
-func (q *flushQueue) run() {
+// run syncs until nobody waits.
+func (q *syncQueue) run() {
 	for {
 		q.mu.Lock()
 		round := q.next
@@ -57,12 +57,12 @@ func (q *flushQueue) run() {
 			return
 		}
 		q.mu.Unlock()
-		round.err = q.flush()
+		round.err = q.sync()
 		close(round.done)
 	}
 }
 
-func (q *flushQueue) close() {
+func (q *syncQueue) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
