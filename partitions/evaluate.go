@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
 )
 
 // under runs pin on the newest state, under the leader's lease or on a replica that
@@ -18,10 +19,20 @@ func (r *replica) under(ctx context.Context, following bool, pin func() error) e
 	return r.group.Read(ctx, pin)
 }
 
+// confirmLater is called where a state was seen that may be later than the one that was pinned under. It fails unless
+// the replica leads.
+func (r *replica) confirmLater(ctx context.Context, following bool) error {
+	if following {
+		return replication.ErrBehind
+	}
+	return r.group.Read(ctx, func() error { return nil })
+}
+
 // asking is something that is computed of a pinned state, outside the log.
 type asking[T any] interface {
 	Pin() error
 	Run(ctx context.Context) (*T, error)
+	Later() bool
 	Close()
 }
 
@@ -34,7 +45,10 @@ func outside[T any](ctx context.Context, r *replica, following, hasty bool, begi
 		if err := r.under(ctx, following, q.Pin); err != nil {
 			return false, err
 		}
-		if out, err = q.Run(ctx); err != nil {
+		if out, err = q.Run(ctx); err == nil && q.Later() {
+			err = r.confirmLater(ctx, following)
+		}
+		if err != nil {
 			return false, err
 		}
 		refused := refusal(out)

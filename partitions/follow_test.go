@@ -1,11 +1,14 @@
 package partitions
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/replication"
 )
 
 // followerOf returns a node that does not lead, once it serves reads from its own
@@ -92,4 +95,44 @@ func TestFollowersParkAndRefuse(t *testing.T) {
 		t.Fatal(err)
 	}
 	wg.Wait()
+}
+
+// lateEvaluation is an evaluation before whose look something happens.
+type lateEvaluation struct {
+	asking[command.Evaluation]
+	before func()
+}
+
+func (l lateEvaluation) Run(ctx context.Context) (*command.Evaluation, error) {
+	l.before()
+	return l.asking.Run(ctx)
+}
+
+// A follower does not show what it has applied after its leader's word: the leader may not show that yet. A leader does.
+func TestFollowersShowNothingLater(t *testing.T) {
+	nodes := newCluster(t, 3, nil)
+	mustWrite(t, nodes[0].client, createOf(10, 1))
+	for _, n := range []*node{followerOf(t, nodes), leaderOf(t, nodes)} {
+		r := must(n.service.replica(testPartition))
+		following, looked := !r.group.IsLeader(), false
+		write := func() {
+			mustWrite(t, nodes[0].client, incrementOf(1))
+			serves := func() bool {
+				_, err := n.service.read(testContext(t), n.id, testPartition, pointRead(1), following)
+				return err == nil
+			}
+			eventually(t, "the write to be applied", serves)
+			looked = true
+		}
+		var err error
+		eventually(t, "the state to be pinned", func() bool {
+			_, err = outside(testContext(t), r, following, true, func() asking[command.Evaluation] {
+				return lateEvaluation{r.machine.Evaluate(&command.Evaluate{Write: incrementOf(1)}, nil), write}
+			}, func(out *command.Evaluation) *command.Refusal { return out.Refusal })
+			return looked
+		})
+		if following != errors.Is(err, replication.ErrBehind) || !following && err != nil {
+			t.Errorf("following: %t, error: %v", following, err)
+		}
+	}
 }

@@ -395,19 +395,19 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*command.Chunk, *reads.Query, error) {
 	query := r.machine.Begin(q)
 	var err error
-	switch {
-	case q.MaxStaleness > 0:
+	if q.MaxStaleness > 0 {
 		err = r.group.ReadStale(time.Duration(q.MaxStaleness)*time.Millisecond, query.Pin)
-	case following:
-		err = r.group.ReadFollowing(ctx, query.Pin)
-	default:
-		err = r.group.Read(ctx, query.Pin)
+	} else {
+		err = r.under(ctx, following, query.Pin)
 	}
 	if err != nil {
 		query.Close()
 		return nil, nil, err
 	}
 	chunk, err := query.Next(ctx)
+	if err == nil && q.MaxStaleness == 0 && query.Later() {
+		err = r.confirmLater(ctx, following)
+	}
 	if err != nil || query.Done() {
 		query.Free()
 		return chunk, nil, err

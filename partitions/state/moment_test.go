@@ -138,3 +138,27 @@ func numbered(w *command.Write) *command.Write {
 	w.Schema = schemaVersion
 	return w
 }
+
+// A read without a snapshot tells where it may have seen more than was there when it was pinned.
+func TestLaterLooksAreTold(t *testing.T) {
+	f := loaded(t, 3)
+	point := command.Read{Targets: []command.Target{{ID: idOf(staticTable, 0)}}}
+	scan := command.Read{Spans: []command.Span{command.TableSpan(staticTable)}}
+	for i, c := range []struct {
+		read         command.Read
+		write, later bool
+	}{{point, false, false}, {point, true, true}, {scan, true, false}} {
+		c.read.Table, c.read.Schema, c.read.Program, c.read.Limit = staticTable, schemaVersion, projectAll(), -1
+		q := f.m.Begin(&c.read)
+		if err := q.Pin(); err != nil {
+			t.Fatal(err)
+		}
+		if c.write {
+			f.write(increment(staticTable, 0, 0))
+		}
+		if must(q.Next(t.Context())); q.Later() != c.later {
+			t.Errorf("case %d: Later is %t", i, q.Later())
+		}
+		q.Close()
+	}
+}

@@ -19,7 +19,7 @@ import (
 // A snapshot costs more than a look at an object. A call that looks at few sees the newest
 // state without one: torn tells at its end whether anything has changed meanwhile, and
 // then it looks again, in the end at a snapshot. What it sees so may be newer than what was
-// there when it was pinned, as if it had come a little later.
+// there when it was pinned, as if it had come a little later: see Later.
 type moment struct {
 	m       *Partition
 	schema  *schema.Schema
@@ -32,6 +32,15 @@ type moment struct {
 	turn   uint64         // of the machine, when the call began to look at space
 	points int            // that it may look at there
 	looks  int            // at space
+
+	loose     bool   // it was pinned without a snapshot, at first
+	firstTurn uint64 // of the machine, then
+}
+
+// Later reports whether what the call has seen may be newer than what was there when it was pinned. It counts then only if
+// the replica still leads: a follower may have applied what its leader does not show yet.
+func (c *moment) Later() bool {
+	return c.loose && (c.firstTurn%2 != 0 || c.m.turn.Load() != c.firstTurn)
 }
 
 // maxPoints bounds the objects that a call looks at without a snapshot.
@@ -75,6 +84,9 @@ func (c *moment) fix(space *storage.Space, points int) (err error) {
 	}
 	if (points == 1 || points > 1 && turn%2 == 0) && c.newest.hidden != nil {
 		c.space, c.turn, c.points, c.looks, c.newest.index = space, turn, points, 0, c.m.shown.Load()
+		if !c.loose {
+			c.loose, c.firstTurn = true, turn
+		}
 	} else if c.snap, err = c.newest.snapshot(space); err != nil {
 		return err
 	}
