@@ -396,7 +396,13 @@ func (x *entry) writeObject(c *writes.Cell) {
 	if x.m.live.Indexed > 0 {
 		entries = x.writeEntries(c)
 	}
-	if t := x.m.live.Tables[c.ID.Table()]; t != nil && c.Present && len(c.Record.Row) >= indexes.HeadedRow {
+	t := x.m.live.Tables[c.ID.Table()]
+	if t != nil {
+		if start := t.TailStart(c.ID); start != "" {
+			x.m.Cache.WriteTail(start, c.ID, c.Record, c.Present)
+		}
+	}
+	if t != nil && c.Present && len(c.Record.Row) >= indexes.HeadedRow {
 		x.writeHead(t, c.ID, c.Record, entries)
 	} else if c.Headed {
 		x.batch.Delete(stored.AppendObjectKey(nil, stored.PrefixHeads, c.ID))

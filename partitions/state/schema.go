@@ -33,6 +33,9 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	x.batch.Set(x.key, x.value)
 	if old := live.Tables[desc.ID]; old != nil {
 		indexes.Keep(x.batch, old, t)
+		if p := &old.Desc.Placement; old.Desc.Grouped() && (p.Group != desc.Placement.Group || p.Static != desc.Placement.Static) {
+			x.m.Cache.Pause() // its tails would not be told of writes
+		}
 	}
 	x.m.changeTables().SetTable(desc.ID, t)
 	x.m.arrivals = true

@@ -120,6 +120,14 @@ func (c *Cache) find(b []byte) (young, old *Program) {
 	return nil, c.old[string(b)]
 }
 
+// Known returns a small program if it is decoded already; else nil.
+func (c *Cache) Known(b []byte) *Program {
+	if len(b) > MaxBoundedBytes {
+		return nil
+	}
+	return cmp.Or(c.find(b))
+}
+
 // Get returns the program of the bytes. An error is for the client.
 func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) { return c.get(context.Background(), b) }
 

@@ -30,6 +30,9 @@ type Cache struct {
 	written []object.ID // since the last commit; of the goroutine that applies
 	paused  bool        // all shards are; of the goroutine that applies
 	unseen  bool        // see Unseen; of the goroutine that applies
+
+	tail       Tail // room for WriteTail
+	tailCopies int  // by WriteTail, since the last commit
 }
 
 type cacheShard struct {
@@ -201,7 +204,7 @@ func (c *Cache) Committed() {
 		s.mu.Unlock()
 		c.written[i] = ""
 	}
-	c.written, c.unseen = c.written[:0], false
+	c.written, c.unseen, c.tailCopies = c.written[:0], false, 0
 	if !c.paused {
 		return
 	}

@@ -8,5 +8,6 @@
 //	r, found, err := s.Object(id)
 //	w, err := s.Walk(span, false) // w.Next, w.ID, w.Record, w.Close
 //
-// Objects that are looked up again and again are in a Cache, which is told of all that is written.
+// Objects that are looked up again and again are in a Cache, which is told of all that is written. It also keeps the
+// last objects of groups that are read from their ends: a Tail.
 package objects

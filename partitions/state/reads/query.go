@@ -38,6 +38,7 @@ type Query struct {
 	absent    []int           // to be told with the first chunk
 	looked    []command.Span  // as Chunk.Looked
 	spans     []command.Span
+	tail      tailing
 	scanned   int64
 	reader    datum.RowReader // of the object at hand
 	gather    compute.Gatherer
@@ -116,7 +117,7 @@ func (q *Query) Pin() error {
 
 func (q *Query) pinNewest(points int) error {
 	q.unpin()
-	q.refusal = nil
+	q.refusal, q.tail = nil, tailing{}
 	space := q.m.Reading.Load()
 	if space == nil {
 		return storage.ErrClosed
@@ -137,6 +138,15 @@ func (q *Query) pinNewest(points int) error {
 		return nil
 	}
 	before := q.groupVersion(space)
+	if before != 0 {
+		q.findTail()
+	}
+	if q.tail.found {
+		if q.home = before == q.groupVersion(space) && q.m.Published.Load() == q.schema; q.home {
+			return nil
+		}
+		q.tail = tailing{}
+	}
 	if err := q.fix(space, points); err != nil {
 		return err
 	}
@@ -185,7 +195,7 @@ func (q *Query) Close() {
 
 // Held is about what the read keeps in memory until its next chunk: rows that had no room,
 // and what it has gathered. Its place in the state costs next to nothing.
-func (q *Query) Held() int64 { return q.gather.Held() }
+func (q *Query) Held() int64 { return q.gather.Held() + int64(len(q.tail.left)) }
 
 // Done reports whether the last chunk was given.
 func (q *Query) Done() bool { return q.done }
@@ -290,9 +300,11 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		q.desk = q.m.desk()
 		q.worker, q.scope = &q.desk.worker, &q.desk.scope
 	}
-	var err error
-	if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
-		return err
+	if !q.tail.found {
+		var err error
+		if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
+			return err
+		}
 	}
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HasAll(q.visibleState.Reader, q.t, q.read.Spans)
@@ -328,6 +340,9 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	}
 	if len(q.read.Targets) > 0 {
 		return q.resolve(ctx)
+	}
+	if err := q.readTail(); err != nil || q.tail.found {
+		return err
 	}
 	q.spans = command.OrderSpans(q.read.Spans, q.read.Table)
 	if q.read.Lookup != nil {

@@ -124,6 +124,9 @@ func (q *Query) overlaid(i int, r objects.Record) bool {
 func (q *Query) visit() error {
 	err := q.visitTargets()
 	if err == nil {
+		err = q.visitTail()
+	}
+	if err == nil {
 		err = q.visitSpans()
 	}
 	if err == compute.ErrEnough {

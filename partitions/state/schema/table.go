@@ -13,6 +13,22 @@ import (
 // KeyBytes is how long the entries of a row of so many bytes can be, as far as that depends on its values.
 func (t *Table) KeyBytes(row int) int { return min(t.Keyed*row, len(t.Indexes)*index.MaxBytes) }
 
+// TailStart is where the rows of an id's group begin in the table, if these may have an objects.Tail; else empty.
+func (t *Table) TailStart(id object.ID) object.ID {
+	d := t.Desc
+	if !d.Grouped() || d.Placement.Static || d.Placement.Group.Columns == len(d.PrimaryKey) {
+		return ""
+	}
+	rest := []byte(id.Key())
+	for _, kind := range t.KeyTypes[:d.Placement.Group.Columns] {
+		var err error
+		if _, rest, err = datum.DecodeKeyPart(rest, kind); err != nil {
+			return ""
+		}
+	}
+	return id[:len(id)-len(rest)]
+}
+
 // Table is a descriptor made ready for execution. Immutable.
 type Table struct {
 	Desc     *catalog.Table
