@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -36,6 +39,7 @@ type groupMove struct {
 	waits  [phases][]time.Duration // of writes to the group
 	writes stops                   // to the group
 	others stops                   // where these are as long, the machine has stopped, or all of the cluster
+	disk   stops                   // of a file that is synced beside the cluster
 }
 
 // stops are the longest times in which nothing was answered.
@@ -87,7 +91,7 @@ func runGroupMove(r *reporter, o options) {
 	m.load(ctx, conn)
 	fmt.Printf("\n# a group moves to another partition and back; %d clients write to it, %d read and write others; %d nodes, %d Raft groups\n",
 		groupWriters, otherClients, o.nodes, o.groups)
-	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s %14s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'", "at the switch")
+	fmt.Printf("%8s %10s %10s %12s %14s %14s %10s %10s %16s %10s %10s %10s %14s\n", "MB", "seconds", "MB/s", "s to discard", "others tps", "of still", "p99 ms", "still's", "no write for ms", "still's", "others'", "disk's", "at the switch")
 	for range o.rounds {
 		m.round(ctx, conn)
 	}
@@ -136,6 +140,7 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	for i := range groupWriters {
 		running.Go(func() { m.write(clients, i) })
 	}
+	running.Go(func() { m.syncFile(clients) })
 	time.Sleep(pauseBeforeRun) // caches and leaders come to where they are needed
 	m.forget()
 	var took [phases]time.Duration
@@ -160,11 +165,11 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 	for i := range m.waits {
 		slices.Sort(m.waits[i])
 	}
-	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f %14.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
+	fmt.Printf("%8d %10.1f %10.1f %12.1f %14.0f %14.2f %10.1f %10.1f %16.1f %10.1f %10.1f %10.1f %14.1f\n", m.o.size, switched, float64(m.o.size)/switched, took[moving].Seconds()-switched,
 		rate(moving), 2*rate(moving)/(rate(still)+rate(stillAgain)),
 		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
 		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
-		milliseconds(m.others.longest[moving]), milliseconds(m.writes.around(arrived)))
+		milliseconds(m.others.longest[moving]), milliseconds(m.disk.longest[moving]), milliseconds(m.writes.around(arrived)))
 }
 
 // awaitDiscard waits until the source has removed the rows that were left there, which is part of what a move costs.
@@ -185,7 +190,7 @@ func (m *groupMove) forget() {
 		m.waits[i] = nil
 	}
 	m.writes = stops{last: time.Now()}
-	m.others = m.writes
+	m.others, m.disk = m.writes, m.writes
 }
 
 // quantile of sorted times, in milliseconds.
@@ -239,6 +244,20 @@ func (m *groupMove) write(ctx context.Context, client int) {
 			m.answered(phase, updated, updated.Sub(inserted))
 		}
 		time.Sleep(2 * time.Millisecond)
+	}
+}
+
+// syncFile syncs a file again and again. For as long as that stops, no write can be answered.
+func (m *groupMove) syncFile(ctx context.Context) {
+	f, err := os.OpenFile(filepath.Join(m.r.TempDir(), "synced"), os.O_CREATE|os.O_WRONLY|syscall.O_DSYNC, 0o644)
+	m.failed(ctx, err)
+	defer f.Close()
+	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+		_, err := f.WriteAt([]byte{1}, 0)
+		m.failed(ctx, err)
+		m.mu.Lock()
+		m.disk.answered(m.phase.Load(), time.Now())
+		m.mu.Unlock()
 	}
 }
 

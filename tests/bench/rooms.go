@@ -36,16 +36,19 @@ func (p *placements) rooms() {
 		tables = append(tables, r.table)
 		directory = append(directory, p.directoryBytes()-before)
 	}
-	for _, sites := range [][]site{p.everyNode(), {{system: p.system}}} { // in this order: leadership comes to one node, and does not spread again
-		where := "all clients at one node, which then leads all partitions"
-		if len(sites) > 1 {
-			where = "clients at all nodes, as those of a pool"
-		}
+	for _, clients := range []struct {
+		where string
+		sites func() []site
+	}{ // in this order: leadership comes to one node, and does not spread again
+		{"clients at all nodes, as those of a pool", p.everyNode},
+		{"the clients of each room at the node that leads it", p.nearRooms},
+		{"all clients at one node, which then leads all partitions", func() []site { return []site{{p.system, allRooms()}} }},
+	} {
 		fmt.Printf("\n# the last %d messages of a room are read, and one is posted; %d rooms (Zipf), %s; %d Raft groups, one run of %d nodes, %s a measurement, mean of %d\n",
-			lastMessages, roomCount, where, p.options.groups, p.options.nodes, p.options.time, p.options.rounds)
+			lastMessages, roomCount, clients.where, p.options.groups, p.options.nodes, p.options.time, p.options.rounds)
 		fmt.Printf("%8s %-14s %10s %8s %10s %14s %14s %14s %18s\n", "clients", "table", "tps", "of hash", "ms", "processor ms", "reads of one %", "posts of one %", "directory's bytes")
 		for _, n := range p.options.clients {
-			p.roomsAt(sites, n, tables, directory)
+			p.roomsAt(clients.sites(), n, tables, directory)
 		}
 		fmt.Printf("# leaders of the partitions: %s\n", p.leaders())
 	}
@@ -54,13 +57,13 @@ func (p *placements) rooms() {
 // roomsAt prints a line for each table. Before that, nodes learn where the groups are that their clients use.
 func (p *placements) roomsAt(sites []site, clients int, tables []string, directory []int64) {
 	for _, table := range tables {
-		if _, err := p.atOnce(sites, clients, func([]int) script { return roomScript(table) }, comeTime); err != nil {
+		if _, err := p.atOnce(sites, clients, func(rooms []int) script { return roomScript(table, rooms) }, comeTime); err != nil {
 			p.Fatalf("%s: %v", table, err)
 		}
 	}
 	touched, used, done := make([]touched, len(tables)), make([]time.Duration, len(tables)), make([]float64, len(tables))
 	means := p.compare(tables, func(i int) (result, error) {
-		got, err := p.atOnce(sites, clients, func([]int) script { return roomScript(tables[i]) }, p.options.time)
+		got, err := p.atOnce(sites, clients, func(rooms []int) script { return roomScript(tables[i], rooms) }, p.options.time)
 		done[i] += got.tps * p.options.time.Seconds()
 		return got, err
 	}, func(i int) func() {
@@ -99,15 +102,39 @@ func (p *placements) leaders() (list string) {
 // everyNode has clients at each node.
 func (p *placements) everyNode() (sites []site) {
 	for _, s := range p.nodes {
-		sites = append(sites, site{system: s})
+		sites = append(sites, site{s, allRooms()})
 	}
 	return sites
 }
 
-func roomScript(table string) script {
-	return script{name: table, text: fmt.Sprintf("\\set room random_zipfian(1, %d, 1.05)\n"+
+func allRooms() []int {
+	rooms := make([]int, roomCount)
+	for i := range rooms {
+		rooms[i] = i + 1
+	}
+	return rooms
+}
+
+// nearRooms has clients for the groups of each partition, at one node. Leadership comes to them.
+func (p *placements) nearRooms() (sites []site) {
+	for i, partition := range p.partitions() {
+		var rooms []int
+		err := p.conn.QueryRow(context.Background(), "SELECT array_agg(DISTINCT room ORDER BY room) FROM room_group WHERE _partition = $1", partition).Scan(&rooms)
+		if err != nil {
+			p.Fatal(err)
+		}
+		if len(rooms) > 0 {
+			sites = append(sites, site{p.nodes[i%len(p.nodes)], rooms})
+		}
+	}
+	return sites
+}
+
+// roomScript is the traffic of some rooms, of which the first get most.
+func roomScript(table string, rooms []int) script {
+	return script{name: table, text: fmt.Sprintf("\\set i random_zipfian(1, %d, 1.05)\n\\set room %s\n"+
 		"SELECT id, body FROM %s WHERE room = :room ORDER BY id DESC LIMIT %d;\n"+
-		"INSERT INTO %[2]s (room, body) VALUES (:room, '%[4]s');\n", roomCount, table, lastMessages, strings.Repeat("y", 80))}
+		"INSERT INTO %[3]s (room, body) VALUES (:room, '%[5]s');\n", len(rooms), pick(rooms, 1), table, lastMessages, strings.Repeat("y", 80))}
 }
 
 // readsOfOne is the share of rooms whose last messages are read from one partition, in percent.
