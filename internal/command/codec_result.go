@@ -258,6 +258,13 @@ func appendError(dst []byte, e *pgerror.Error) []byte {
 }
 
 func appendRows(dst []byte, rows [][]byte) []byte {
+	size := 32 // and what follows them, as a rule
+	for _, row := range rows {
+		size += 2 + len(row)
+	}
+	if len(rows) > 1 {
+		dst = slices.Grow(dst, size)
+	}
 	dst = appendUint(dst, uint64(len(rows)))
 	for _, row := range rows {
 		dst = appendString(dst, row)

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 )
@@ -88,6 +89,9 @@ func (g *Gatherer) project() ([]byte, error) {
 
 // Send adds a row to those that are to be sent.
 func (g *Gatherer) Send(row []byte) {
+	if len(g.Rows) == 1 && g.limit > 1 { // more are likely to follow
+		g.Rows = slices.Grow(g.Rows, int(min(g.limit, 64)))
+	}
 	g.Rows = append(g.Rows, row)
 	g.Bytes += len(row)
 }
