@@ -193,7 +193,7 @@ func (c *Cache) change(ctx context.Context, m *schemaRequest) (*schemaReply, err
 	return reply, nil
 }
 
-// Move has objects moved and returns when all are that can be.
+// Move has objects moved and returns when all are that can be. A policy does not wait for large groups.
 func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {
 	if c.Catalog().Partition(request.To) == nil {
 		return nil, errNoPartition(request.To)

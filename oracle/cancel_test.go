@@ -88,6 +88,26 @@ func TestCancelledGroupsStay(t *testing.T) {
 	}
 }
 
+// TestPoliciesDoNotWaitForCopies holds that the other moves of a policy are not held up by a large group, whether that goes where the
+// policy wants it or elsewhere.
+func TestPoliciesDoNotWaitForCopies(t *testing.T) {
+	for user, want := range map[string][]catalog.MoveResult{
+		"":    {catalog.MoveGoesOn, catalog.Moved, catalog.Locked},
+		"ann": {movePending, catalog.Moved, movePending},
+	} {
+		w := newWorld(t)
+		ids := w.groups(3)
+		move := w.whole(2, 0, ids[:2]...)[0].move
+		waits := &moveWait{request: &catalog.MoveRequest{To: 2, IDs: ids, Origin: catalog.Origin{User: user, Policy: "rooms"}},
+			results: slices.Repeat([]catalog.MoveResult{movePending}, 3), todo: []int{2}, joined: map[object.LocationVersion][]int{move: {0, 1}}}
+		w.group.apply(&finish{move: move, fates: []fate{copying, gone}})
+		w.group.machine.collect(waits)
+		if waits.giveUpBusy(); !slices.Equal(waits.results, want) {
+			t.Errorf("user %q hears %v", user, waits.results)
+		}
+	}
+}
+
 // TestStepsAreOneMove holds that a large group which is copied in many steps is remembered as one move: others
 // would be forgotten for it.
 func TestStepsAreOneMove(t *testing.T) {

@@ -72,8 +72,20 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 			if err := s.absent.delays("move", len(w.joined) > 0, s.machine.partitionsOf(w)); err != nil {
 				return nil, err
 			}
+			w.giveUpBusy()
 			return appendMoveResults(nil, w.results), nil
 		}
+	}
+}
+
+// giveUpBusy has a policy come again for what could not be begun: a large group is busy for minutes, and other moves of the
+// policy would wait as long.
+func (w *moveWait) giveUpBusy() {
+	if !byPolicy(&w.request.Origin) {
+		return
+	}
+	for _, i := range w.todo {
+		w.results[i] = catalog.Locked
 	}
 }
 
@@ -212,7 +224,12 @@ func (w *moveWait) take(f *finishedMove, indexes []int) {
 		fates[id] = f.fates[i]
 	}
 	for _, i := range indexes {
-		switch fates[w.request.IDs[i]] {
+		fate := fates[w.request.IDs[i]]
+		if fate == copying && byPolicy(&w.request.Origin) {
+			w.results[i] = catalog.MoveGoesOn
+			continue
+		}
+		switch fate {
 		case gone, switched:
 			w.results[i] = catalog.Moved
 		case cancelled:

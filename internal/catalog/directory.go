@@ -90,8 +90,11 @@ const (
 	Deferred
 	// MoveCancelled: its group stays, because somebody wants it where it was.
 	MoveCancelled
-	// Locked: it stays, because a transaction has locked it for a while. It can be asked for again.
+	// Locked: it stays, because a transaction has locked it for a while, or, where a policy wants it, because it is on another
+	// way. It can be asked for again.
 	Locked
+	// MoveGoesOn: its group is large, and is being copied. Only a policy is told so; others wait.
+	MoveGoesOn
 )
 
 // String names the result.
@@ -113,6 +116,8 @@ func (r MoveResult) String() string {
 		return "cancelled"
 	case Locked:
 		return "locked"
+	case MoveGoesOn:
+		return "going on"
 	}
 	return "unknown"
 }

@@ -207,7 +207,7 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 	for _, w := range batch {
 		was, told := results[t.DirectoryID(w.id)]
 		switch {
-		case told && was.result == catalog.Moved:
+		case told && (was.result == catalog.Moved || was.result == catalog.MoveGoesOn):
 			r.moved.Add(1)
 		case told && was.result == catalog.Barred:
 			r.dropped.Add(1)
