@@ -21,9 +21,13 @@ import (
 
 // lastOfGroup reads the last rows of group 7. Only with keyOrder it may be from a tail.
 func (f *fixture) lastOfGroup(n int, keyOrder bool) string {
+	return chunkOutcome(f.t, f.read(lastRows(f.t, n, keyOrder)))
+}
+
+func lastRows(t testing.TB, n int, keyOrder bool) *command.Read {
 	p := &command.Program{KeyOrder: keyOrder, Project: []expr.Expr{columnN, columnS}}
-	return chunkOutcome(f.t, f.read(&command.Read{Table: groupTable, Home: true, Reverse: true, Limit: int64(n), ChunkBytes: 40,
-		Program: command.EncodeProgram(p), Spans: []command.Span{command.GroupSpan(groupTable, groupID(f.t, 7))}}))
+	return &command.Read{Table: groupTable, Home: true, Reverse: true, Limit: int64(n), ChunkBytes: 40,
+		Program: command.EncodeProgram(p), Spans: []command.Span{command.GroupSpan(groupTable, groupID(t, 7))}}
 }
 
 func (f *fixture) hasTail(n int) bool {
@@ -120,6 +124,82 @@ func TestTailsChangeWithTheStore(t *testing.T) {
 		t.Error("the tail is gone")
 	}
 	f.expect("shown", f.lastOfGroup(2, true), "1,y 0,x")
+}
+
+// A stale read waits for nobody, and sees a transaction whole of which a tail has a part.
+func TestTailsShowNoPartOfATransaction(t *testing.T) {
+	f, _ := grouped(t, false)
+	f.createMember(groupTable, 7, 0, 10)
+	f.lastOfGroup(3, true)
+	f.lastOfGroup(3, true)
+	b := stages(1)
+	for n := 1; n <= 2; n++ {
+		b.Part.Effects = append(b.Part.Effects, effectOn(memberID(t, groupTable, 7, n), 10, command.EffectPut, 0, rowOf(7, n, "y")))
+	}
+	b.Part.Tables = []command.TableVersion{{Table: groupTable, Schema: schemaVersion}}
+	f.yes(b)
+	if rest := f.do(&command.Conclude{Commit: []object.TransactionID{tx(1)}, Objects: 1}).(*command.Concluded).Rest; len(rest) != 1 || !f.hasTail(3) {
+		t.Fatalf("the test tests nothing: %v are left", rest)
+	}
+	stale := lastRows(t, 3, true)
+	stale.MaxStaleness = 5
+	f.expect("in part", chunkOutcome(t, f.read(stale)), "2,y 1,y 0,x")
+}
+
+// Reads that mean other rows than the last ones that are stored, or tell more of them, do without the tail.
+func TestTailsAreNotForOtherReads(t *testing.T) {
+	f, _ := grouped(t, false)
+	for n := range 6 {
+		f.createMember(groupTable, 7, n, 10)
+	}
+	program := func(p command.Program) func(*command.Read) {
+		p.KeyOrder = true
+		return func(r *command.Read) { r.Program = command.EncodeProgram(&p) }
+	}
+	three := expr.NewConst(datum.NewInt(3), datum.Int4)
+	small, third := must(expr.NewOperator("<", columnN, three)), []expr.Expr{must(expr.NewOperator("/", columnN, three))}
+	for want, change := range map[string]func(*command.Read){
+		"0,x 1,x": func(r *command.Read) { r.Reverse = false },
+		"2,x 1,x": func(r *command.Read) { r.Spans[0].End = memberID(t, groupTable, 7, 3) },
+		"4,x 3,x": func(r *command.Read) {
+			r.View.Overlay = []command.Overlaid{{ID: memberID(t, groupTable, 7, 5)}}
+		},
+		"2 1": program(command.Program{Project: []expr.Expr{columnN}, Filter: small}),
+		"1 0": program(command.Program{Project: third, Distinct: true}),
+	} {
+		for range 3 { // the program becomes known, and the tail is kept
+			f.expect("the last rows", f.lastOfGroup(2, true), "5,x 4,x")
+			r := lastRows(t, 2, true)
+			change(r)
+			f.expect("another read", chunkOutcome(t, f.read(r)), want)
+		}
+	}
+	tracked := func(keyOrder bool) command.Fingerprint {
+		r := lastRows(t, 2, keyOrder)
+		r.View.Track, r.Schema = true, schemaVersion
+		q := f.m.Begin(r)
+		defer q.Close()
+		if err := q.Pin(); err != nil {
+			t.Fatal(err)
+		}
+		return must(q.Next(t.Context())).Print
+	}
+	if got, want := tracked(true), tracked(false); got != want {
+		t.Errorf("a transaction has read %v, not %v", got, want)
+	}
+}
+
+// A tail does not last through a placement under which it is not told of writes.
+func TestTailsEndWithTheirPlacement(t *testing.T) {
+	f, _ := grouped(t, false)
+	f.createMember(groupTable, 7, 0, 10)
+	f.lastOfGroup(2, true)
+	f.lastOfGroup(2, true)
+	had, static := f.hasTail(2), groupedTable(t, groupTable, true)
+	static.Version++
+	if f.do(&command.InstallTable{Table: static}); !had || f.hasTail(2) {
+		t.Errorf("a tail before: %t, afterwards: %t", had, f.hasTail(2))
+	}
 }
 
 // Readers that fill tails beside the goroutine that applies never keep an old one.

@@ -36,8 +36,9 @@ func (q *Query) findTail() {
 	if q.tail.wanted = q.wantsTail(); !q.tail.wanted {
 		return
 	}
+	partial := q.newest.partial() // also before the look: a transaction that it sees in part may end right after it
 	tail, ticket := q.m.Cache.Tail(q.read.Spans[0].Start, int(q.read.Limit))
-	if q.tail.ticket = ticket; tail != nil && !q.newest.partial() {
+	if q.tail.ticket = ticket; tail != nil && !partial && !q.newest.partial() {
 		q.tail.found, q.tail.left = true, tail.Objects()
 	}
 }
