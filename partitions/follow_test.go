@@ -108,6 +108,20 @@ func (l lateEvaluation) Run(ctx context.Context) (*command.Evaluation, error) {
 	return l.asking.Run(ctx)
 }
 
+// lateGroup is a group on whose followers something happens right after a pin.
+type lateGroup struct {
+	group
+	after func()
+}
+
+func (l lateGroup) ReadFollowing(ctx context.Context, pin func() error) error {
+	err := l.group.ReadFollowing(ctx, pin)
+	if err == nil {
+		l.after()
+	}
+	return err
+}
+
 // A follower does not show what it has applied after its leader's word: the leader may not show that yet. A leader does.
 func TestFollowersShowNothingLater(t *testing.T) {
 	nodes := newCluster(t, 3, nil)
@@ -133,6 +147,16 @@ func TestFollowersShowNothingLater(t *testing.T) {
 		})
 		if following != errors.Is(err, replication.ErrBehind) || !following && err != nil {
 			t.Errorf("following: %t, error: %v", following, err)
+		}
+		if looked = false; following {
+			late := &replica{machine: r.machine, group: lateGroup{r.group, write}}
+			eventually(t, "a read to be pinned", func() bool {
+				_, _, err = late.begin(testContext(t), pointRead(1), true)
+				return looked
+			})
+			if !errors.Is(err, replication.ErrBehind) {
+				t.Errorf("a read on a follower: %v", err)
+			}
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestDiskOfFollowerFails(t *testing.T) {
 	c.equal()
 }
 
-// The state store is written without sync: a failing sync shows when it flushes.
+// The state store is written without sync: a failing sync shows at a snapshot.
 func TestDiskOfStateFails(t *testing.T) {
 	c := newTrio(t, 3, nil)
 	c.add("x 1")
@@ -88,7 +88,7 @@ func TestDiskOfStateFails(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	if err := leader.group.Compact(ctx); err == nil {
-		t.Error("the log was compacted although the state could not be flushed")
+		t.Error("the log was compacted although the state could not be synced")
 	}
 	if s := leader.group.Status(); s.SnapshotIndex != 0 {
 		t.Errorf("a snapshot at %d is recorded", s.SnapshotIndex)
