@@ -1,11 +1,13 @@
 package oracle
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -92,19 +94,36 @@ func TestCancelledGroupsStay(t *testing.T) {
 // policy wants it or elsewhere.
 func TestPoliciesDoNotWaitForCopies(t *testing.T) {
 	for user, want := range map[string][]catalog.MoveResult{
-		"":    {catalog.MoveGoesOn, catalog.Moved, catalog.Locked},
-		"ann": {movePending, catalog.Moved, movePending},
+		"":    {catalog.MoveGoesOn, catalog.Moved, catalog.MoveGoesOn, catalog.Locked},
+		"ann": {movePending, catalog.Moved, movePending, movePending},
 	} {
 		w := newWorld(t)
-		ids := w.groups(3)
-		move := w.whole(2, 0, ids[:2]...)[0].move
+		ids := w.groups(4)
+		move := w.whole(2, 0, ids[:3]...)[0].move
 		waits := &moveWait{request: &catalog.MoveRequest{To: 2, IDs: ids, Origin: catalog.Origin{User: user, Policy: "rooms"}},
-			results: slices.Repeat([]catalog.MoveResult{movePending}, 3), todo: []int{2}, joined: map[object.LocationVersion][]int{move: {0, 1}}}
-		w.group.apply(&finish{move: move, fates: []fate{copying, gone}})
+			results: slices.Repeat([]catalog.MoveResult{movePending}, 4), todo: []int{3}, joined: map[object.LocationVersion][]int{move: {0, 1, 2}}}
+		w.group.apply(&finish{move: move, fates: []fate{copying, gone, follows}})
 		w.group.machine.collect(waits)
-		if waits.giveUpBusy(); !slices.Equal(waits.results, want) {
+		if waits.giveUp(func(int) bool { return true }); !slices.Equal(waits.results, want) {
 			t.Errorf("user %q hears %v", user, waits.results)
 		}
+	}
+}
+
+// TestPoliciesMoveWhatIsNotBusy holds that an id which is on another way does not keep the others of a policy's request where they are.
+func TestPoliciesMoveWhatIsNotBusy(t *testing.T) {
+	o, _, ids := budgeted(t, catalog.Budget{}, 2)
+	o.partitions.mu.Lock()
+	o.partitions.before = func(p object.PartitionID, _ command.Body) error {
+		if p == 3 {
+			return errors.New("no leader")
+		}
+		return nil
+	}
+	o.partitions.mu.Unlock()
+	o.group.apply(&beginMoves{to: 3, ids: ids[:1], whole: true})
+	if got := o.ask(catalog.MoveRequest{To: 2, IDs: ids, Origin: byGeo}); !slices.Equal(got, []catalog.MoveResult{catalog.Locked, catalog.Moved}) {
+		t.Errorf("the policy hears %v", got)
 	}
 }
 

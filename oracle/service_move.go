@@ -72,21 +72,28 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 			if err := s.absent.delays("move", len(w.joined) > 0, s.machine.partitionsOf(w)); err != nil {
 				return nil, err
 			}
-			w.giveUpBusy()
+			w.giveUp(func(int) bool { return true })
 			return appendMoveResults(nil, w.results), nil
 		}
 	}
 }
 
-// giveUpBusy has a policy come again for what could not be begun: a large group is busy for minutes, and other moves of the
-// policy would wait as long.
-func (w *moveWait) giveUpBusy() {
+// giveUp has a policy come again for some of what could not be begun, which is named by its place in todo: a large group is
+// busy for minutes, and other moves of the policy would wait as long. It reports whether there was any.
+func (w *moveWait) giveUp(busy func(n int) bool) bool {
 	if !byPolicy(&w.request.Origin) {
-		return
+		return false
 	}
-	for _, i := range w.todo {
-		w.results[i] = catalog.Locked
+	todo := w.todo
+	w.todo = nil
+	for n, i := range todo {
+		if busy(n) {
+			w.results[i] = catalog.Locked
+		} else {
+			w.todo = append(w.todo, i)
+		}
 	}
+	return len(w.todo) < len(todo)
 }
 
 // maxRequestBatches bounds the batches of one request and source, whatever the size of
@@ -94,7 +101,7 @@ func (w *moveWait) giveUpBusy() {
 const maxRequestBatches = 64
 
 // intend logs the moves of what is to do: all of it, or nothing while something of it
-// is busy.
+// is busy. A policy's request goes on without what is on its way already.
 func (s *Service) intend(ctx context.Context, w *moveWait) error {
 	if len(w.todo) == 0 {
 		return nil
@@ -123,6 +130,9 @@ func (s *Service) intend(ctx context.Context, w *moveWait) error {
 	answers := result.([]intent)
 	s.budgets.giveBack(paid, answers)
 	if slices.ContainsFunc(answers, func(a intent) bool { return a.busy }) {
+		if w.giveUp(func(n int) bool { return answers[n].move != 0 }) {
+			return s.intend(ctx, w)
+		}
 		return nil
 	}
 	w.todo = nil
@@ -223,9 +233,10 @@ func (w *moveWait) take(f *finishedMove, indexes []int) {
 	for i, id := range f.ids {
 		fates[id] = f.fates[i]
 	}
+	goesOn := byPolicy(&w.request.Origin) && slices.Contains(f.fates, copying) // what follows waits for the copy
 	for _, i := range indexes {
 		fate := fates[w.request.IDs[i]]
-		if fate == copying && byPolicy(&w.request.Origin) {
+		if goesOn && (fate == copying || fate == follows) {
 			w.results[i] = catalog.MoveGoesOn
 			continue
 		}

@@ -93,7 +93,7 @@ const (
 	// Locked: it stays, because a transaction has locked it for a while, or, where a policy wants it, because it is on another
 	// way. It can be asked for again.
 	Locked
-	// MoveGoesOn: its group is large, and is being copied. Only a policy is told so; others wait.
+	// MoveGoesOn: a large group is being copied, its own or one that it moves with. Only a policy is told so; others wait.
 	MoveGoesOn
 )
 
