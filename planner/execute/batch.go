@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,6 +20,8 @@ type mover struct {
 	batches map[object.PartitionID]*batch
 	waits   bool        // for objects that are locked, as a statement does
 	locked  []object.ID // those that were, and stay where they are
+	// copying is where groups are going that are being copied. One that is to stay has to be stopped by the oracle.
+	copying map[object.ID]object.PartitionID
 }
 
 // moveResults hears what became of objects. barred says that it matters that a partition must not get some.
@@ -59,7 +62,7 @@ func (mv *mover) move(ctx context.Context, c candidate, to object.PartitionID, b
 	switch {
 	case to == 0:
 		return nil
-	case c.from == to && !mv.repins():
+	case c.from == to && !mv.repins() && cmp.Or(mv.copying[c.id], to) == to:
 		mv.results.took(&catalog.MoveRequest{IDs: []object.ID{c.id}, Bytes: []int64{c.bytes}}, []catalog.MoveResult{catalog.AlreadyThere})
 		return nil
 	}

@@ -24,6 +24,8 @@ type replacer struct {
 	stop context.CancelFunc
 	done chan struct{} // closed when the worker has ended; nil before it begins
 	wake chan struct{}
+	// copying is where groups are going whose moves go on, while a row of theirs waits here. It is the worker's.
+	copying map[object.ID]object.PartitionID
 
 	mu     sync.Mutex // guards what follows, stop and done
 	closed bool
@@ -49,6 +51,7 @@ type waiting struct {
 // replaced is what became of an object, and what it takes.
 type replaced struct {
 	result catalog.MoveResult
+	to     object.PartitionID
 	bytes  int64
 }
 
@@ -57,7 +60,7 @@ type replacements map[object.ID]replaced
 
 func (r replacements) took(request *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
 	for i, result := range results[:min(len(request.IDs), len(results))] {
-		r[request.IDs[i]] = replaced{result, request.Bytes[i]}
+		r[request.IDs[i]] = replaced{result, request.To, request.Bytes[i]}
 	}
 	return false
 }
@@ -77,7 +80,7 @@ const (
 
 func newReplacer(x *Executor) *replacer {
 	return &replacer{x: x, wake: make(chan struct{}, 1), queued: make(map[object.ID]struct{}),
-		room: make(map[object.TableID]time.Time)}
+		room: make(map[object.TableID]time.Time), copying: make(map[object.ID]object.PartitionID)}
 }
 
 // add has a policy asked about objects soon. It does not wait; what does not fit is
@@ -205,10 +208,13 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, w := range batch {
-		was, told := results[t.DirectoryID(w.id)]
+		id := t.DirectoryID(w.id)
+		was, told := results[id]
 		switch {
 		case told && (was.result == catalog.Moved || was.result == catalog.MoveGoesOn):
-			r.moved.Add(1)
+			if r.copying[id] != was.to { // else it was counted
+				r.moved.Add(1)
+			}
 		case told && was.result == catalog.Barred:
 			r.dropped.Add(1)
 		case told && was.result == catalog.Deferred:
@@ -223,6 +229,27 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 				r.dropped.Add(1)
 			}
 		}
+	}
+	r.followCopies(t, batch, results)
+}
+
+// followCopies has the policy asked again about one row of each group whose move goes on, until it has arrived: the row may
+// be changed back meanwhile. The caller holds mu.
+func (r *replacer) followCopies(t *catalog.Table, batch []waiting, results replacements) {
+	for _, w := range batch {
+		id := t.DirectoryID(w.id)
+		switch was := results[id]; was.result {
+		case catalog.MoveUnknown, catalog.Deferred, catalog.Locked:
+		case catalog.MoveGoesOn:
+			r.copying[id] = was.to
+			r.again(w, t, 0)
+		default:
+			delete(r.copying, id)
+		}
+		delete(results, id)
+	}
+	if len(r.queued) == 0 { // rows may have been deleted, or dropped from the queue
+		clear(r.copying)
 	}
 }
 
@@ -270,6 +297,7 @@ func (x *Executor) replaceObjects(ctx context.Context, t *catalog.Table, ids []o
 		return x.deps.Policies.Replace(ctx, request)
 	}
 	mv := newMover(s, results)
+	mv.copying = x.replacer.copying
 	// They need not be seen at one instant: where they live in one partition no snapshot is
 	// taken, which others would wait for.
 	at := make(map[object.PartitionID][]object.ID)

@@ -1,6 +1,7 @@
 package execute_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
@@ -233,6 +235,32 @@ func TestReplaceTriesAgain(t *testing.T) {
 		t.Errorf("%d dropped after the end", n)
 	}
 	c.x.Close()
+}
+
+// slowMover never gets an object to partition 2, and notes where it was to move one last.
+type slowMover struct {
+	*memory.World
+	last atomic.Uint32
+}
+
+func (m *slowMover) Move(ctx context.Context, r catalog.MoveRequest) ([]catalog.MoveResult, error) {
+	if m.last.Store(uint32(r.To)); r.To == 2 {
+		return []catalog.MoveResult{catalog.MoveGoesOn}, nil
+	}
+	return m.World.Move(ctx, r)
+}
+
+// TestReplaceStopsACopy changes a row back while its group is being copied: the oracle has to hear that it stays.
+func TestReplaceStopsACopy(t *testing.T) {
+	var mover slowMover
+	c := newCountry(t, execute.Config{}, func(w *memory.World, deps *execute.Dependencies) { mover.World, deps.Mover = w, &mover })
+	c.must(nil, "UPDATE a SET n = 2 WHERE id = 1")
+	until(t, "the policy to be asked again", func() bool { return c.counter("replace_asked") > 1 })
+	c.must(nil, "UPDATE a SET n = 1 WHERE id = 1")
+	until(t, "the oracle to hear of it", func() bool { return mover.last.Load() == 1 })
+	if n := c.counter("replace_moved"); n != 1 {
+		t.Errorf("%d moves are counted", n)
+	}
 }
 
 // TestReplaceWithinABudget defers many moves at a time: they come back as the budget allows,
