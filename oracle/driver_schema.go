@@ -100,15 +100,18 @@ func (m *Machine) underWay(table object.TableID) bool {
 	return false
 }
 
-// tell gives all partitions descriptors, and has them drop tables.
+// tell gives all partitions descriptors, and has them drop tables. Those of the entries of indexes are among them: a query
+// that has given out rows cannot start over for a partition that lacks one.
 func (d *driver) tell(what string, j *job, tables, dropped []*catalog.Table) bool {
 	return d.everywhere(what, d.liveJob(j), func(p object.PartitionID) error {
 		if err := someAtOnce(tables, func(t *catalog.Table) error {
 			if t == nil || d.overtaken(t) {
 				return nil
 			}
-			_, err := d.execute(p, t.ID, &command.InstallTable{Table: t})
-			return err
+			return someAtOnce(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
+				_, err := d.execute(p, t.ID, &command.InstallTable{Table: one})
+				return err
+			})
 		}); err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (t *Transaction) own(id object.TableID) *catalog.Table {
 	return t.draft.Own(id)
 }
 
-// install has all partitions know the newest descriptors of tables that the transaction has changed,
+// install has all partitions know the newest descriptors of tables that the transaction has changed, and of their new indexes' entries,
 // as far as a statement needs them, or checks what was read of them. Others they know, or are given
 // when they say so; but a statement that reads a snapshot cannot wait for that.
 func (t *Transaction) install(ctx context.Context, tables []*catalog.Table) error {
@@ -108,7 +108,11 @@ func (t *Transaction) install(ctx context.Context, tables []*catalog.Table) erro
 			wait.Go(func() {
 				defer func() { <-slots }()
 				defer t.x.caught(&errs[i])
-				errs[i] = t.x.install(ctx, snap.Partitions[i].ID, table)
+				for _, one := range append(table.EntryTables(snap.Tables[table.ID]), table) {
+					if errs[i] = t.x.install(ctx, snap.Partitions[i].ID, one); errs[i] != nil {
+						return
+					}
+				}
 			})
 		}
 		wait.Wait()
