@@ -225,6 +225,7 @@ func (n *Node) startPlanner(context.Context) error {
 	}
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
+		StatisticsDir: filepath.Join(n.dir.path, "statistics"),
 	}, execute.Dependencies{
 		Catalog: n.cache, Directory: n.cache, Schema: n.cache, Mover: n.cache, Sequences: n.cache,
 		Partitions: executorsPartitions{n.client}, Founder: founder{n.cache, n.client}, Policies: n.policies, Status: n.monitor,

@@ -323,6 +323,19 @@ func skipVarints(b []byte, count int) ([]byte, error) {
 // to into and returns it. The values do not keep b.
 func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(b, into, copied) }
 
+// GobEncode implements gob.GobEncoder.
+func (d Datum) GobEncode() ([]byte, error) { return AppendTuple(nil, []Datum{d}), nil }
+
+// GobDecode implements gob.GobDecoder.
+func (d *Datum) GobDecode(b []byte) error {
+	values, err := DecodeTuple(b, nil)
+	if err != nil || len(values) != 1 {
+		return malformed("not one value")
+	}
+	*d = values[0]
+	return nil
+}
+
 // DecodeTupleInPlace is DecodeTuple for a b that does not change any more: texts and their like point into it.
 func DecodeTupleInPlace(b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(b, into, inPlace)

@@ -56,7 +56,9 @@ type Config struct {
 	LookUpRows int
 	// SnapshotAge is how long a READ ONLY transaction may read its snapshot. Default 4 h.
 	SnapshotAge time.Duration
-	Logger      *slog.Logger // nil: discarded
+	// StatisticsDir is where statistics are kept for the next start; empty: nowhere.
+	StatisticsDir string
+	Logger        *slog.Logger // nil: discarded
 	// Rand gives random(), UUIDs, seeds and the jitter of waiting, from several
 	// goroutines; nil is the system's.
 	Rand func() uint64
@@ -121,7 +123,10 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
 	x.replacer = newReplacer(x)
-	x.statistics = statistics.NewCache(x.statisticsOf, deps.Clock.Now, cfg.Logger)
+	x.statistics = statistics.NewCache(statistics.Config{
+		Sample: x.statisticsOf, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
+		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },
+	})
 	return x, nil
 }
 

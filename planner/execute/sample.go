@@ -47,12 +47,7 @@ func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows floa
 	if err != nil {
 		return nil, interrupted(ctx, err)
 	}
-	s, err := statistics.Of(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
-	if err != nil {
-		return nil, err
-	}
-	s.Schema = t.Version
-	return s, nil
+	return statistics.Of(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
 }
 
 // sampling reads some rows of a table, from all partitions.

@@ -16,14 +16,15 @@ import (
 const (
 	// unknownRows is what a relation is taken to have of which nothing is known.
 	unknownRows = 1000
-	// unknownValues is how many different values a column, or an expression, is taken to have of which nothing is known.
-	unknownValues = 200
 	// leastRows is what a table is taken to have at least: a plan is used again when it has grown.
 	leastRows = 10_000
 	// lookUpCost is how many rows of a scan an object costs that is asked for by its key.
 	lookUpCost = 48
 	// indexLookUpCost is that of what is looked for by an index, or the beginning of a key, in all partitions.
 	indexLookUpCost = 64
+	// cachedRows is about how many rows the cache of blocks holds. In a larger table each partition reads a block for each
+	// look-up, while a scan goes by columns that are in memory.
+	cachedRows = 1 << 20
 )
 
 // tableRows is about how many rows a table has.
@@ -39,6 +40,14 @@ func (p *Planner) tableRows(t *catalog.Table) float64 {
 		return max(float64(rows), 1)
 	}
 	return max(float64(rows), leastRows)
+}
+
+// prefixLookUpCost is how many rows of a scan it costs to find those whose keys have one beginning.
+func (p *Planner) prefixLookUpCost(t *logical.Table) float64 {
+	if t.Lock == nil && !t.Table.Grouped() && p.tableRows(t.Table) > cachedRows {
+		return 4 * indexLookUpCost
+	}
+	return indexLookUpCost
 }
 
 // readingAll is what it costs to read a whole table, in rows.
@@ -296,7 +305,7 @@ func (j *joining) values(l *leaf, columns []int) float64 {
 		if s != nil && c >= 0 {
 			values *= max(s.Columns[c].Distinct, 1)
 		} else {
-			values *= unknownValues
+			values *= statistics.UnknownValues
 		}
 	}
 	return min(values, rows)

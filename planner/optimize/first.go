@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/statistics"
 )
 
 // Of a query with LIMIT few rows are wanted. What its select list asks for each row is asked for these alone, and
@@ -182,7 +183,7 @@ func (p *Planner) wanted(l *plan.Limit) float64 {
 		if x == nil {
 			continue
 		}
-		x, known, err := p.onRow(&catalog.Table{}, 0, x)
+		x, known, err := p.onRow(&statistics.Table{}, 0, x)
 		if err != nil || !known {
 			return someFirst
 		}

@@ -1,7 +1,6 @@
 package optimize
 
 import (
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -24,7 +23,7 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 		list = append(list, conjuncts(c.Expr)...)
 	}
 	for _, c := range list {
-		x, known, err := p.onRow(t.Table, t.Base, c)
+		x, known, err := p.onRow(s, t.Base, c)
 		if err != nil {
 			continue
 		}
@@ -59,13 +58,13 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 	return share * min(pass/rows, 1)
 }
 
-// onRow is a condition over the columns of one table, by position. It is known where a row of the table decides it.
-func (p *Planner) onRow(t *catalog.Table, base logical.ColumnID, x expr.Expr) (out expr.Expr, known bool, err error) {
+// onRow is a condition over the columns of one table, by position. It is known where a row of the sample decides it.
+func (p *Planner) onRow(s *statistics.Table, base logical.ColumnID, x expr.Expr) (out expr.Expr, known bool, err error) {
 	known = expr.VolatilityOf(x) == expr.Immutable && !expr.HasSubquery(x)
 	out, err = expr.RewriteWithin(p.Folder.Interrupt, x, func(e expr.Expr) (expr.Expr, error) {
 		switch e := e.(type) {
 		case *expr.Column:
-			known = known && e.Index-base < len(t.Columns)
+			known = known && e.Index >= base && e.Index-base < len(s.Columns) && !s.Columns[e.Index-base].Unknown
 			return e.At(e.Index - base), nil
 		case *expr.Param:
 			if p.Peek != nil && !e.Outer {

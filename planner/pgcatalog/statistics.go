@@ -18,7 +18,7 @@ func pgStats(r *rows) {
 		}
 		for i := range c.table.Columns {
 			column := &c.table.Columns[i]
-			if column.Dropped || c.table.HiddenKey() && i == c.table.PrimaryKey[0] {
+			if column.Dropped || known.Columns[i].Unknown || c.table.HiddenKey() && i == c.table.PrimaryKey[0] {
 				continue
 			}
 			r.set("schemaname", text(r.SchemaName(c.schema)))

@@ -10,6 +10,7 @@ import (
 
 // Table is what is known of a table.
 type Table struct {
+	ID      object.TableID
 	Schema  object.SchemaVersion // of the table that was sampled
 	Count   float64              // rows that it had
 	Columns []Column             // in the order of the table's
@@ -21,6 +22,11 @@ type Table struct {
 
 // Column is what is known of a column.
 type Column struct {
+	Name string
+	Type uint32 // its oid
+	// Unknown says that the sample is older than the column: Distinct is a guess, and Table.Rows have NULL for it.
+	Unknown bool
+
 	Nulls    float64 // their share of the rows
 	Width    float64 // bytes of the others, mean
 	Distinct float64 // number of different values, without NULL

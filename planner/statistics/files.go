@@ -1,0 +1,60 @@
+package statistics
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/gob"
+	"errors"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// folder has a file for each table, named by its oid: a Table as a gob, and a checksum. Files are not synced: one that a
+// crash has damaged is left out. The empty name keeps nothing.
+type folder string
+
+func (f folder) path(table object.OID) string {
+	return filepath.Join(string(f), strconv.FormatUint(uint64(table), 10))
+}
+
+func (f folder) write(table object.OID, t *Table) error {
+	if f == "" {
+		return nil
+	}
+	var b bytes.Buffer
+	if err := errors.Join(gob.NewEncoder(&b).Encode(t), os.MkdirAll(string(f), 0o700)); err != nil {
+		return err
+	}
+	return os.WriteFile(f.path(table), binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes())), 0o600)
+}
+
+func (f folder) remove(table object.OID) {
+	if f != "" {
+		_ = os.Remove(f.path(table)) // else the next start does it
+	}
+}
+
+// read returns what can be read, and removes the other files.
+func (f folder) read() map[object.OID]*Table {
+	all := make(map[object.OID]*Table)
+	files, _ := os.ReadDir(string(f)) // there is none before the first sample
+	for _, file := range files {
+		oid, err := strconv.ParseUint(file.Name(), 10, 32)
+		if err != nil {
+			continue
+		}
+		table, t := object.OID(oid), new(Table)
+		b, _ := os.ReadFile(f.path(table))
+		end := len(b) - crc32.Size
+		if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || gob.NewDecoder(bytes.NewReader(b[:end])).Decode(t) != nil {
+			f.remove(table)
+			continue
+		}
+		all[table] = t
+	}
+	return all
+}
