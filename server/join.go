@@ -37,7 +37,7 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.onClose("replicas", n.host.Close)
 	n.service, err = partitions.NewService(partitions.Config{
-		State: state.Limits{RecentBytes: n.recentBytes(), ColumnBytes: n.recentBytes() / 2, Memory: n.budget, Turns: n.turns}, StayLeader: n.cfg.Cluster.Leadership == "stay", CheckAssign: oracle.CheckJoint, Memory: n.budget,
+		State: state.Limits{RecentBytes: n.recentBytes(), ColumnBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, Turns: n.turns}, StayLeader: n.cfg.Cluster.Leadership == "stay", CheckAssign: oracle.CheckJoint, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),
 	}, n.transport)
 	if err != nil {

@@ -26,12 +26,18 @@ func storeBytes(cfg *configs.Config) int64 {
 	return cfg.Storage.CacheBytes + logCache + 4*cfg.Storage.MemtableBytes // two of each store
 }
 
+// columnBytes is what partitions may keep of the columns of tables that are read whole. Blocks that the cache has no room
+// for are in the system's; columns are nowhere else, so their room grows with the machine.
+func columnBytes(cfg *configs.Config) int64 {
+	return cfg.Storage.CacheBytes/4 + max(MemoryLimit(cfg)-1<<30, 0)/8
+}
+
 // newBudget makes what clients share: what the caches leave of limits.memory, without a
 // quarter for what is not counted and for garbage; and turns on the processors.
 func (n *Node) newBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
 	const plans = 64 << 20
-	caches := storeBytes(&n.cfg.Config) + n.cfg.Storage.CacheBytes/4*3 + n.cfg.Limits.LocationCacheBytes + plans
+	caches := storeBytes(&n.cfg.Config) + n.cfg.Storage.CacheBytes/2 + columnBytes(&n.cfg.Config) + n.cfg.Limits.LocationCacheBytes + plans
 	bytes := (limit - caches) / 4 * 3
 	if least := limit / 4; bytes < least {
 		bytes = least

@@ -224,6 +224,9 @@ func (s *sumNumeric) addDecimal(d *apd.Decimal) error {
 
 // total is the sum so far.
 func (s *sumNumeric) total() (datum.Datum, error) {
+	if s.big.IsZero() && s.big.Exponent == 0 {
+		return datum.NewSmallNumeric(s.small, s.scale), nil
+	}
 	if err := s.flush(); err != nil {
 		return datum.Datum{}, err
 	}

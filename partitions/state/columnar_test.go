@@ -33,6 +33,7 @@ func TestColumnsAreTheTable(t *testing.T) {
 		{command.Program{GroupBy: []expr.Expr{columnS}, Aggregates: []*expr.Aggregate{aggregate("count"), aggregate("min", columnI)}}, -1},
 		{command.Program{Filter: above, Project: []expr.Expr{columnI, columnN, columnS}, OrderBy: []command.Order{{Column: 1, Descending: true, NullsFirst: true}, {Column: 0}}}, 7},
 		{command.Program{Filter: above, Project: []expr.Expr{columnN}}, -1},
+		{command.Program{Filter: above, Project: []expr.Expr{columnS, columnN}}, -1},
 		{command.Program{Filter: several, Aggregates: []*expr.Aggregate{aggregate("sum", columnI)}}, -1},
 	}
 	compare := func(begin func(*command.Read) *reads.Query) (byColumns int) {

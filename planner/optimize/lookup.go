@@ -133,7 +133,7 @@ func arrays(a *plan.Access, keys []lookUpKey) bool {
 
 // worthLookUp reports whether there are few enough rows on the left to ask for each.
 func (j *joining) worthLookUp(left *part, t *logical.Table, a *plan.Access) bool {
-	cost := left.rows * indexLookUpCost
+	cost := left.rows * j.planner.prefixLookUpCost(t)
 	if a.Keys() {
 		cost = left.rows * lookUpCost
 	}

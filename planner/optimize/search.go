@@ -171,7 +171,7 @@ func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func
 		}
 	}
 	rows := j.planner.readingAll(t)
-	add := func(cost float64, columns ...int) {
+	add := func(cost, prefixCost float64, columns ...int) {
 		by, first := items(0), len(out)
 		for n, column := range columns {
 			of, known := given[column]
@@ -181,18 +181,18 @@ func (j *joining) keysOf(t *logical.Table, l *leaf, conds []condition, sets func
 			if by |= of; by != 0 && n == len(columns)-1 {
 				out = append(out, keyedJoin{by, cost, rows})
 			} else if by != 0 { // the beginning of the key
-				out = append(out, keyedJoin{by, indexLookUpCost, rows})
+				out = append(out, keyedJoin{by, prefixCost, rows})
 			}
 		}
 		slices.Reverse(out[first:])
 	}
-	add(lookUpCost, t.Table.PrimaryKey...)
+	add(lookUpCost, j.planner.prefixLookUpCost(t), t.Table.PrimaryKey...)
 	for i := range t.Table.Indexes {
 		var columns []int
 		for _, k := range t.Table.Indexes[i].Keys {
 			columns = append(columns, k.Column)
 		}
-		add(indexLookUpCost, columns...)
+		add(indexLookUpCost, indexLookUpCost, columns...)
 	}
 	return out
 }

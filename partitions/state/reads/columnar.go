@@ -31,16 +31,17 @@ type columnar struct {
 	row        int              // of it
 }
 
-// startColumns decides whether the table is read by its columns. That is for what needs few of them, or gathers a few rows
-// from many, and sees nothing but what is stored.
+// startColumns decides whether the table is read by its columns. That is for what needs few of them, or not all and filters,
+// or gathers a few rows from many, and sees nothing but what is stored.
 func (q *Query) startColumns(presorted int) error {
 	p := q.prog
 	aggregates := len(p.Aggregates)+len(p.GroupBy) > 0
 	first := q.gather.SortsFirst()
+	few := 2*p.Needed.Count() <= q.t.Columns || p.Filter != nil && p.Needed.Count() < q.t.Columns
 	switch {
 	case p.Last > q.t.Columns || q.joins != nil || !q.seesWholeTable() || q.m.objects(q.read.Table) < columnarObjects,
 		first && presorted > 0,
-		!first && !aggregates && (q.read.Limit >= 0 || 2*p.Needed.Count() > q.t.Columns):
+		!first && !aggregates && (q.read.Limit >= 0 || !few):
 		return nil
 	}
 	touched, err := q.visibleState.Stored().LastTouched(q.read.Table)

@@ -110,7 +110,7 @@ func (r *filteringRows) readAhead(ctx context.Context) error {
 			})
 		}
 		r.ahead.Rows = append(r.ahead.Rows, room.clone(row))
-		if fits = r.memory.used < r.memory.limit/4; fits {
+		if fits = r.memory.used < r.memory.limit/2; fits {
 			if fits, err = r.memory.Fits(ctx, RowBytes(row)); err != nil {
 				return err
 			}
