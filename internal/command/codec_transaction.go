@@ -2,6 +2,7 @@ package command
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -250,8 +251,18 @@ func (r *reader) used() (u Used) {
 	return u
 }
 
+// manyEffects get their room at once: append would copy them five times.
+const manyEffects = 64
+
 func appendEffects(dst []byte, list []Effect) []byte {
 	dst = appendUint(dst, uint64(len(list)))
+	if len(list) > manyEffects {
+		size := 0
+		for i := range list {
+			size += len(list[i].ID) + len(list[i].Row) + 16
+		}
+		dst = slices.Grow(dst, size)
+	}
 	for i := range list {
 		dst = appendTarget(dst, &list[i].Target)
 		if list[i].Used.Sum == 0 {

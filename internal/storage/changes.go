@@ -169,14 +169,23 @@ func (c *changes) deleteIn(r keyRange) {
 
 // ordered appends the numbers of the changes in list to dst, in the order of their keys.
 func (c *changes) ordered(dst []uint32) []uint32 {
-	for n := range c.list {
-		dst = append(dst, uint32(n))
+	compare := func(a, b uint32) int { return bytes.Compare(c.keyOf(&c.list[a]), c.keyOf(&c.list[b])) }
+	few := len(c.list) / longRun // descents that are left
+	for n := range uint32(len(c.list)) {
+		if dst = append(dst, n); n > 0 && few > 0 && compare(n-1, n) > 0 {
+			few--
+		}
 	}
-	slices.SortFunc(dst, func(a, b uint32) int {
-		return bytes.Compare(c.keyOf(&c.list[a]), c.keyOf(&c.list[b]))
-	})
+	if few > 0 {
+		slices.SortStableFunc(dst, compare) // it merges
+	} else {
+		slices.SortFunc(dst, compare)
+	}
 	return dst
 }
+
+// longRun is how many keys in a row ascend, on average, where merging them is faster than sorting. Loads write such runs.
+const longRun = 128
 
 // reset makes it empty.
 func (c *changes) reset() {

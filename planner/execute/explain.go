@@ -168,7 +168,7 @@ func (e *Execution) insertFacts(ctx context.Context, n *plan.Insert) error {
 	var ids []object.ID
 	noSerial := func(int) (int64, error) { return 0, internalError("not now") }
 	for i := range min(len(n.Rows), plan.MaxFactObjects) {
-		c, err := n.Build(&e.env, i, nil, noSerial)
+		c, err := n.Build(&e.env, i, nil, nil, noSerial)
 		if err != nil {
 			ids = nil
 			break

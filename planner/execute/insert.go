@@ -27,9 +27,10 @@ type insertion struct {
 	ascending int
 	seen      map[object.ID]struct{}
 	size      int64
-	wide      bool     // policies or the trace want the values of made, too
-	chosen    []choice // by rank; nil: the policy was not asked
-	notice    string   // why the fall-back has chosen
+	wide      bool          // policies or the trace want the values of made, too
+	values    []datum.Datum // of the last row, unless wide
+	chosen    []choice      // by rank; nil: the policy was not asked
+	notice    string        // why the fall-back has chosen
 	// together has, by group, the rank of the row that the policy is asked about for all of it.
 	together map[object.ID]int
 	// loading has the rows that were made before those in made; nil: they cannot go to disk, and inMemory may say why.
@@ -255,6 +256,9 @@ func (in *insertion) build(ctx context.Context) error {
 		return err
 	}
 	defer source.Close()
+	if !in.wide { // each row is encoded at once
+		passOn(source)
+	}
 	for {
 		row, ok, err := source.Next(ctx)
 		if !ok {
@@ -275,11 +279,11 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	if in.n.Source == nil {
 		in.e.settings.Values.Release()
 	}
-	c, err := in.n.Build(&in.e.env, i, input, in.serial)
+	c, err := in.n.Build(&in.e.env, i, input, in.values, in.serial)
 	if err != nil {
 		return err
 	}
-	if in.repeated(c.ID) {
+	if !in.loading.findsRepeated() && in.repeated(c.ID) {
 		switch in.n.Conflict {
 		case command.ConflictSkips:
 			return nil
@@ -292,7 +296,7 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	if in.wide {
 		size += operator.RowBytes(c.Values)
 	} else {
-		c.Values = nil
+		in.values, c.Values = c.Values, nil
 	}
 	in.size, in.made = in.size+size, append(in.made, c)
 	if in.loading != nil {

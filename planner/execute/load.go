@@ -57,6 +57,9 @@ func (l *loading) used() bool {
 	return l != nil && (l.loads != nil || l.in.e.tx.staysLoaded(l.in.n.Table))
 }
 
+// findsRepeated reports whether rows may have the same key until check finds that out: they go to disk, and nothing else is done with them.
+func (l *loading) findsRepeated() bool { return l != nil && l.loads != nil && !l.in.wide }
+
 // made takes the memory of the row that was made last, or makes room.
 func (l *loading) made(ctx context.Context, bytes int64) error {
 	switch size := l.in.size; {

@@ -1,9 +1,11 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -239,12 +241,17 @@ func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, 
 	}}
 }
 
-// stream has all loads staged.
+// stream has all loads staged. The next batch is read while one is.
 func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
 	var room []footprint.Object
 	var objects []*footprint.Object
+	var staging sync.WaitGroup // has the transaction, objects and failed for itself
+	var failed error
 	for _, sets := range t.loads.byTable() {
 		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
+			if staging.Wait(); failed != nil {
+				return failed
+			}
 			room, objects = slices.Grow(room[:0], len(rows)), objects[:0]
 			for _, r := range rows {
 				if _, own := t.print.Own(r.ID); !own {
@@ -252,10 +259,14 @@ func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
 					objects = append(objects, &room[len(room)-1])
 				}
 			}
-			return t.stage(ctx, objects, stage)
+			staging.Go(func() {
+				defer t.x.caught(&failed)
+				failed = t.stage(ctx, objects, stage)
+			})
+			return nil
 		})
-		if err != nil {
-			return err
+		if staging.Wait(); failed != nil || err != nil {
+			return cmp.Or(failed, err)
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func decodeRow(b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.D
 	return row, nil
 }
 
-// passOn says that all rows of a stream go to the client: they can be decoded in place. An operator that kept some of them
+// passOn says that all rows of a stream go to the client, or are copied: they can be decoded in place. An operator that kept some of them
 // would keep all that was sent with these.
 func passOn(rows operator.Rows) {
 	switch r := rows.(type) {

@@ -37,16 +37,18 @@ func (n *Insert) NewKeys() bool { return n.newKeys }
 
 // Build computes row i: serial values are filled in, NOT NULL and CHECK are
 // checked. input is the source's row for INSERT ... SELECT (i is 0 then), nil
-// otherwise. serial may be nil for a table without serial columns. Nothing is
-// shared between calls; env.Row is used and restored.
+// otherwise. serial may be nil for a table without serial columns. values is nil,
+// or the Values of an earlier row, which are overwritten; env.Row is used and restored.
 //
 // A column's default and its serial value are taken for each row anew, so that
 // volatile defaults differ.
-func (n *Insert) Build(env *expr.Env, i int, input []datum.Datum, serial Serial) (Created, error) {
+func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial Serial) (Created, error) {
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = input
-	values := make([]datum.Datum, len(n.Table.Columns))
+	if clear(values); values == nil {
+		values = make([]datum.Datum, len(n.Table.Columns))
+	}
 	for c, x := range n.Rows[i] {
 		var err error
 		if values[c], err = n.value(env, c, x, serial); err != nil {

@@ -36,7 +36,7 @@ func TestBuild(t *testing.T) {
 		return 77, nil
 	}
 	env := &expr.Env{Params: []datum.Datum{datum.NewInt(1), datum.NewText("k")}, Row: []datum.Datum{datum.NewInt(9)}}
-	c, err := n.Build(env, 0, nil, serial)
+	c, err := n.Build(env, 0, nil, nil, serial)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestBuildRefuses(t *testing.T) {
 		{"sequence", datum.NewInt(1), datum.NewText("k"), 1, lost, "", ""},
 	} {
 		env := &expr.Env{Params: []datum.Datum{c.a, c.b}}
-		_, err := n.Build(env, 0, nil, func(int) (int64, error) { return c.serial, c.err })
+		_, err := n.Build(env, 0, nil, nil, func(int) (int64, error) { return c.serial, c.err })
 		if c.err != nil {
 			if !errors.Is(err, c.err) {
 				t.Errorf("%s: %v", c.name, err)
@@ -90,7 +90,7 @@ func TestBuildSerialRange(t *testing.T) {
 	n := buildInsert(t)
 	n.Table.Columns[2].Type = datum.Int2
 	env := &expr.Env{Params: []datum.Datum{datum.NewInt(1), datum.NewText("k")}}
-	_, err := n.Build(env, 0, nil, func(int) (int64, error) { return 40000, nil })
+	_, err := n.Build(env, 0, nil, nil, func(int) (int64, error) { return 40000, nil })
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.NumericValueOutOfRange {
 		t.Error(err)
 	}

@@ -111,6 +111,15 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+// TestLoadOfRepeatedKeys holds that a key is found that comes twice among rows which go to disk together, in their order or not.
+func TestLoadOfRepeatedKeys(t *testing.T) {
+	l := newLoader(t, harness.Start(t, 1, smallTransactions...).Nodes[0])
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
+	l.loads("t", 0, 8000, "9000\tone\t0\n8500\tother\t0\n9000\tthird\t0\n", "(id)=(9000) already exists")
+	l.does("INSERT INTO t SELECT least(g, 7999) FROM generate_series(1, 8000) g", "(id)=(7999) already exists")
+	l.finds("SELECT count(*) FROM t", 0)
+}
+
 // TestLoadInTransaction holds that rows on disk are a part of their transaction like any others.
 func TestLoadInTransaction(t *testing.T) {
 	node := harness.Start(t, 1, smallTransactions...).Nodes[0]

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -43,7 +44,7 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
+	sortRows(rows)
 	first, last := rows[0].ID, rows[len(rows)-1].ID
 	s.mixed = s.mixed || first < s.span.End
 	for i := range rows[1:] {
@@ -57,6 +58,43 @@ func (s *Rows) Add(ctx context.Context, rows []Row) error {
 		}
 	}
 	return s.write(s.runs[len(s.runs)-1], rows)
+}
+
+// sortRows sorts by abbreviated keys, as PostgreSQL calls them: eight bytes behind those that all ids have in common.
+func sortRows(rows []Row) {
+	if slices.IsSortedFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) }) {
+		return
+	}
+	common := rows[0].ID
+	for i := range rows {
+		for !strings.HasPrefix(string(rows[i].ID), string(common)) {
+			common = common[:len(common)-1]
+		}
+	}
+	type key struct {
+		abbreviated uint64
+		row         int
+	}
+	keys := make([]key, len(rows))
+	for i := range rows {
+		var b [8]byte
+		copy(b[:], rows[i].ID[len(common):])
+		keys[i] = key{binary.BigEndian.Uint64(b[:]), i}
+	}
+	slices.SortFunc(keys, func(a, b key) int {
+		if a.abbreviated != b.abbreviated {
+			return cmp.Compare(a.abbreviated, b.abbreviated)
+		}
+		return cmp.Compare(rows[a.row].ID, rows[b.row].ID)
+	})
+	for i := range keys { // each cycle of the permutation
+		at, first := i, rows[i]
+		for keys[at].row != i {
+			from := keys[at].row
+			rows[at], keys[at].row, at = rows[from], at, from
+		}
+		rows[at], keys[at].row = first, at
+	}
 }
 
 // nextRun begins a run, and merges those before it where they are many.

@@ -1,8 +1,11 @@
 package spilled
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,5 +56,18 @@ func TestOrder(t *testing.T) {
 	})
 	if err != nil || next != 2*adds*each {
 		t.Errorf("%d rows, %v", next, err)
+	}
+}
+
+// TestSortRows has ids that are prefixes of each other, and that differ only behind their abbreviations.
+func TestSortRows(t *testing.T) {
+	var rows []Row
+	for range 1000 {
+		id := "common" + strings.Repeat(string(rune(rand.IntN(2))), rand.IntN(12)) + strings.Repeat("z", rand.IntN(3))
+		rows = append(rows, Row{ID: object.ID(id), Row: []byte(id)})
+	}
+	want := slices.SortedFunc(slices.Values(rows), func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
+	if sortRows(rows); !reflect.DeepEqual(rows, want) {
+		t.Error("the rows are not in the order of their ids")
 	}
 }
