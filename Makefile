@@ -2,7 +2,7 @@
 GO ?= go
 STATICCHECK ?= $(GO) tool staticcheck
 
-.PHONY: check format vet staticcheck imports test race cluster planted fuzz build
+.PHONY: check format vet staticcheck imports test race cluster queries planted fuzz build
 
 check: format vet staticcheck test race
 
@@ -39,6 +39,11 @@ cluster:
 # What only the tag brings, as the rest of the folder is tested already.
 cluster-%:
 	$(GO) test -count=1 -timeout 15m -tags cluster -skip "^($$($(GO) test -list . ./tests/$* | grep ^Test | paste -sd'|' -))$$" ./tests/$*
+
+# Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "test" sends. SEED=0 takes a new seed.
+SEED ?= 2
+queries:
+	$(GO) test -count=1 -timeout 15m ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 600
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).

@@ -199,7 +199,10 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 	if where != nil {
 		q = append(q, list(" WHERE ", " AND ", 0, where...))
 	}
-	if groups != nil {
+	if groups != nil && g.IntN(4) == 0 {
+		sets := []string{"ROLLUP (", "CUBE (", "GROUPING SETS (", "GROUPING SETS ((), "}[g.IntN(4)]
+		q = append(q, list(" GROUP BY "+sets, ", ", 1, groups...), word(")"))
+	} else if groups != nil {
 		q = append(q, list(" GROUP BY ", ", ", 0, groups...))
 	}
 	return row(q...), kinds
@@ -207,6 +210,8 @@ func (g *generator) query(outer []genTable, depth int, kinds string) (*sqlNode, 
 
 func (g *generator) aggregate(k byte, all, scope []genTable, depth int) *sqlNode {
 	switch {
+	case g.IntN(8) == 0:
+		return row(word("max(%s) FILTER (WHERE ", g.column(k, scope)), g.condition(scope, 0), word(")"))
 	case k == 'i' && g.IntN(2) == 0:
 		return word("CAST(count(%s) AS int)", []string{"*", g.column('i', scope), "DISTINCT " + g.column('t', scope)}[g.IntN(3)])
 	case k == 'n' && g.IntN(2) == 0:
@@ -256,6 +261,9 @@ func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []
 			word1, around = "LATERAL (", append(append([]genTable(nil), outer...), lateral...)
 		}
 		q, kinds := g.query(around, depth-1, "i"+string("iitn"[g.IntN(4)]))
+		if g.IntN(3) == 0 {
+			q, kinds = row(word("SELECT x, y, CAST(%s AS int) FROM (", g.window()), q, word(") AS %s (x, y)", g.name())), kinds+"i"
+		}
 		t := genTable{name: name}
 		names := t.named(kinds, "s")
 		return row(word("%s", word1), q, word(") AS %s (%s)", name, names)), []genTable{t}
@@ -263,6 +271,22 @@ func (g *generator) relation(lateral, outer []genTable, depth int) (*sqlNode, []
 	tables := append(g.tables[:len(g.tables):len(g.tables)], g.with...)
 	t := tables[g.IntN(len(tables))]
 	return word("%s AS %s", t.name, name), []genTable{{name: name, columns: t.columns}}
+}
+
+// window calls a window function over rows of an integer x and some y. Where the order of peers would show, these are equal rows.
+func (g *generator) window() string {
+	pick := func(list ...string) string { return list[g.IntN(len(list))] }
+	call := pick("count(*)", "count(y)", "sum(x)", "min(x)", "max(x)", "10 * avg(x)", "sum(x) FILTER (WHERE y IS NULL)", "rank()", "dense_rank()", "7 * cume_dist()")
+	order, unit := "x"+pick("", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"), pick("RANGE", "GROUPS")
+	if g.IntN(2) == 0 {
+		call = pick(call, call, "row_number()", "ntile(3)", "lag(x)", "lead(x, 2, 9)", "first_value(x)", "last_value(x)", "nth_value(x, 2)")
+		order, unit = order+", y", pick("ROWS", "GROUPS")
+	}
+	bounds := []string{"UNBOUNDED PRECEDING", "2 PRECEDING", "1 PRECEDING", "CURRENT ROW", "1 FOLLOWING", "2 FOLLOWING", "UNBOUNDED FOLLOWING"}
+	from := g.IntN(len(bounds) - 1)
+	to := max(1, from+g.IntN(len(bounds)-from))
+	frame := fmt.Sprintf(" %s BETWEEN %s AND %s%s", unit, bounds[from], bounds[to], pick("", "", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"))
+	return fmt.Sprintf("%s OVER (%sORDER BY %s%s)", call, pick("", "PARTITION BY y ", "PARTITION BY x % 2 "), order, pick("", frame, frame))
 }
 
 // plain is a column of a kind; where there is none, any integer.

@@ -17,7 +17,7 @@ import (
 var queries = flag.Int("queries", 200, "the number of random queries over many tables")
 
 // TestRandomQueries sends random queries over random tables to both systems: joins, subqueries,
-// aggregates, set operations and WITH, with NULLs everywhere. Rows are compared as multisets. A
+// aggregates, windows, set operations and WITH, with NULLs everywhere. Rows are compared as multisets. A
 // difference is made smaller before it is printed, with the tables that it is about.
 func TestRandomQueries(t *testing.T) {
 	if !harness.HavePostgres() {
@@ -59,7 +59,8 @@ func compareQueries(t *testing.T, ours, theirs *pgconn.PgConn, seed uint64, coun
 		}
 		shrink(q, func() bool { return rowsOf(t, ours, q.String()) != rowsOf(t, theirs, q.String()) })
 		sql = q.String()
-		t.Errorf("query %d:\n%s;\n%s;\n  ssmr:       %s\n  PostgreSQL: %s", i, strings.Join(g.schema, ";\n"), sql, rowsOf(t, ours, sql), rowsOf(t, theirs, sql))
+		t.Errorf("query %d:\n%s;\n%s;\n  ssmr:       %s\n  PostgreSQL: %s\n  at first: %s\n  and: %s",
+			i, strings.Join(g.schema, ";\n"), sql, rowsOf(t, ours, sql), rowsOf(t, theirs, sql), got, want)
 		if different++; different == 5 {
 			break
 		}
