@@ -13,20 +13,31 @@ import (
 // scanned is the number of rows that each of the scans reads.
 const scanned = 500_000
 
+const scanColumns = "(id bigint PRIMARY KEY, g int NOT NULL, n int NOT NULL, amount numeric(12,2), name text NOT NULL, payload text NOT NULL)"
+
 var scanTable = []string{
-	"CREATE TABLE bench_scan (id bigint PRIMARY KEY, g int NOT NULL, n int NOT NULL, amount numeric(12,2), name text NOT NULL, payload text NOT NULL)",
+	"CREATE TABLE bench_scan " + scanColumns,
 	fmt.Sprintf(`INSERT INTO bench_scan SELECT i, i %% 100, i::bigint * 7919 %% 1000003, i %% 10000 / 100.0, 'name ' || i::bigint * 31 %% 500009, repeat('x', 60)
 		FROM generate_series(1, %d) i`, scanned),
 	"ANALYZE bench_scan",
 }
 
-var scans = []struct{ name, sql string }{
-	{"count", "SELECT count(*) FROM bench_scan"},
-	{"first 10", "SELECT * FROM bench_scan ORDER BY n LIMIT 10"},
-	{"sum", "SELECT sum(n) FROM bench_scan WHERE g < 50"},
-	{"groups", "SELECT g, count(*), sum(n) FROM bench_scan GROUP BY g"},
-	{"LIKE", "SELECT count(*) FROM bench_scan WHERE name LIKE '%999%'"},
-	{"all", "SELECT * FROM bench_scan"},
+const (
+	emptyCopy = "DROP TABLE IF EXISTS bench_copy; CREATE TABLE bench_copy " + scanColumns
+	insertAll = "INSERT INTO bench_copy SELECT * FROM bench_scan"
+	// readCopy waits until partitions have put the rows in their places, which they do behind the answer to the INSERT.
+	readCopy = "SELECT id FROM bench_copy WHERE id IN (499997, 499998, 499999, 500000)"
+)
+
+// scans are timed. What comes before one is not; what comes behind it counts as processor time only.
+var scans = []struct{ name, before, sql, behind string }{
+	{name: "count", sql: "SELECT count(*) FROM bench_scan"},
+	{name: "first 10", sql: "SELECT * FROM bench_scan ORDER BY n LIMIT 10"},
+	{name: "sum", sql: "SELECT sum(n) FROM bench_scan WHERE g < 50"},
+	{name: "groups", sql: "SELECT g, count(*), sum(n) FROM bench_scan GROUP BY g"},
+	{name: "LIKE", sql: "SELECT count(*) FROM bench_scan WHERE name LIKE '%999%'"},
+	{name: "all", sql: "SELECT * FROM bench_scan"},
+	{name: "INSERT", before: emptyCopy, sql: insertAll, behind: readCopy},
 }
 
 // runScans reads all rows of a table on one node, and on one PostgreSQL server, in turns. Each statement was run once before.
@@ -56,11 +67,17 @@ func runScans(r *reporter, o options) {
 		var took, used [2]time.Duration
 		for round := range o.rounds + 1 {
 			for i, s := range systems {
-				before := harness.ProcessorTime(s.pids)
-				t, err := timed(conns[i], scan.sql)
-				if err != nil {
-					r.Fatalf("%s: %s: %v", s.name, scan.sql, err)
+				run := func(sql string) time.Duration {
+					t, err := timed(conns[i], sql)
+					if err != nil {
+						r.Fatalf("%s: %s: %v", s.name, sql, err)
+					}
+					return t
 				}
+				run(scan.before)
+				before := harness.ProcessorTime(s.pids)
+				t := run(scan.sql)
+				run(scan.behind)
 				time.Sleep(100 * time.Millisecond) // workers end behind the answer
 				u := harness.ProcessorTime(s.pids) - before
 				if round == 1 || round > 1 && t < took[i] {
