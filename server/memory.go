@@ -2,6 +2,7 @@ package server
 
 import (
 	"os"
+	"runtime/debug"
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/memory"
@@ -29,7 +30,8 @@ func storeBytes(cfg *configs.Config) int64 {
 // columnBytes is what partitions may keep of the columns of tables that are read whole. Blocks that the cache has no room
 // for are in the system's; columns are nowhere else, so their room grows with the machine.
 func columnBytes(cfg *configs.Config) int64 {
-	return cfg.Storage.CacheBytes/4 + max(MemoryLimit(cfg)-1<<30, 0)/8
+	limit := min(MemoryLimit(cfg), debug.SetMemoryLimit(-1)) // GOMEMLIMIT may be lower
+	return cfg.Storage.CacheBytes/4 + max(limit-1<<30, 0)/8
 }
 
 // newBudget makes what clients share: what the caches leave of limits.memory, without a
