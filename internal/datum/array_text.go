@@ -194,7 +194,8 @@ func (p *arrayParser) finish(bounds []Dim) (Datum, error) {
 		}
 		dims = bounds
 	}
-	return NewArrayDims(p.elem, dims, p.elems), nil
+	d := NewArrayDims(p.elem, dims, p.elems)
+	return d, d.Measure(p.f.meter())
 }
 
 // bounds reads "[1:2][0:3]=", or nothing.
@@ -369,24 +370,17 @@ func (p *arrayParser) element(depth int) error {
 }
 
 // grow makes room for one more element.
-func (p *arrayParser) grow() error {
+func (p *arrayParser) grow() (err error) {
 	n := len(p.elems)
-	if n < cap(p.elems) {
-		return nil
+	if err := CheckElements(n + 1); err != nil || n < cap(p.elems) {
+		return err
 	}
 	more := max(n/2, 8)
 	if err := p.f.reserve(int64(more) * SlotBytes); err != nil {
 		return err
 	}
-	elems, pace := make([]Datum, 0, n+more), pace{meter: p.f.meter()}
-	for piece := range slices.Chunk(p.elems, 1024) {
-		elems = append(elems, piece...)
-		if err := pace.reached(len(elems) * int(SlotBytes)); err != nil {
-			return err
-		}
-	}
-	p.elems = elems
-	return nil
+	p.elems, err = grow(p.f.meter(), p.elems, more)
+	return err
 }
 
 // elementText reads an element's text without quotes and escapes.

@@ -51,11 +51,11 @@ func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
 			return appendTimeTZBinary(dst, d)
 		}
 		if t.IsBits() {
-			return appendBitsBinary(dst, d)
+			return appendBitsBinary(dst, d, m)
 		}
-		return appendChars(dst, &d, t)
+		return appendChars(dst, &d, t, m)
 	case KindJSONB:
-		return append(append(dst, 1), d.s...)
+		return appendLong(append(dst, 1), d.s, m)
 	case KindUUID:
 		dst = binary.BigEndian.AppendUint64(dst, uint64(d.n))
 		return binary.BigEndian.AppendUint64(dst, uint64(d.m))

@@ -261,7 +261,8 @@ func parseArrayBinary(b []byte, t Type, f *Format) (Datum, error) {
 	if err != nil || total == 0 {
 		return NewArray(elem, nil), err
 	}
-	return NewArrayDims(elem, dims, elems), nil
+	d := NewArrayDims(elem, dims, elems)
+	return d, d.Measure(f.meter())
 }
 
 func wrongElementType(oid uint32, want Type) error {
@@ -271,10 +272,17 @@ func wrongElementType(oid uint32, want Type) error {
 }
 
 func parseElements(b []byte, n int, elem Type, f *Format) ([]Datum, error) {
+	if err := CheckElements(n); err != nil {
+		return nil, err
+	}
 	if err := f.reserve(int64(n) * SlotBytes); err != nil {
 		return nil, err
 	}
-	elems, total := make([]Datum, n), 0
+	elems, err := grow[Datum](f.meter(), nil, n)
+	if err != nil {
+		return nil, err
+	}
+	elems, total := elems[:n], 0
 	pace, all := pace{meter: f.meter()}, len(b)
 	for i := range elems {
 		if err := pace.reached(all - len(b)); err != nil {

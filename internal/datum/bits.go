@@ -25,8 +25,14 @@ func parseBits(s string, f *Format) (Datum, error) {
 	if hex {
 		return parseHexBits(digits, f)
 	}
-	if i := strings.IndexFunc(digits, func(c rune) bool { return c != '0' && c != '1' }); i >= 0 {
-		return Datum{}, badDigit(digits[i:], "binary")
+	pace := pace{meter: f.meter()}
+	for i := range len(digits) {
+		if digits[i]|1 != '1' {
+			return Datum{}, badDigit(digits[i:], "binary")
+		}
+		if err := pace.reached(i); err != nil {
+			return Datum{}, err
+		}
 	}
 	return NewByteString(digits), nil
 }
@@ -75,9 +81,12 @@ func fitBits(d Datum, t Type, explicit bool) (Datum, error) {
 }
 
 // appendBitsBinary: the number of bits (int32), then the bits, the first one in each byte's highest.
-func appendBitsBinary(dst []byte, d Datum) []byte {
+func appendBitsBinary(dst []byte, d Datum, m Meter) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(d.s)))
 	for i := range len(d.s) {
+		if i%meterBytes == meterBytes-1 && spent(m, meterBytes) {
+			break
+		}
 		if i%8 == 0 {
 			dst = append(dst, 0)
 		}

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/apd/v3"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // Kind is what a Datum holds. Several types share a kind.
@@ -185,6 +187,17 @@ type Array struct {
 	Dims []Dim
 	// Elems holds the elements, the last dimension varying fastest.
 	Elems []Datum
+}
+
+// MaxElements bounds the arrays that are read from a text or a message, or made by a function: they take 64 MiB.
+const MaxElements = 64 << 20 / 48
+
+// CheckElements fails with 54000 where an array would have more than MaxElements.
+func CheckElements(n int) error {
+	if n <= MaxElements {
+		return nil
+	}
+	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", MaxElements)
 }
 
 // MaxDims is the greatest number of an array's dimensions.

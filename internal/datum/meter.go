@@ -1,5 +1,9 @@
 package datum
 
+import (
+	"github.com/ssmr/ssmr/internal/turns"
+)
+
 // Meter bounds what is done with long values. Spend is told of about so many bytes that
 // are read or compared. Once it has failed, it must go on failing: what was being done ends
 // early, with a result that means nothing.
@@ -10,6 +14,29 @@ const meterBytes = 64 << 10
 
 // spent reports whether a meter, which may be nil, refuses what has been done.
 func spent(m Meter, units int) bool { return m != nil && m.Spend(int64(units)) != nil }
+
+// appendLong is append in pieces; see Spent.
+func appendLong(dst []byte, s string, m Meter) []byte {
+	const piece = 16 * meterBytes
+	for m != nil && len(s) > piece {
+		if dst, s = append(dst, s[:piece]...), s[piece:]; spent(m, piece) {
+			return dst
+		}
+	}
+	return append(dst, s...)
+}
+
+// grow is turns.Grow under a meter, which may be nil.
+func grow[T any](m Meter, list []T, n int) ([]T, error) {
+	if m == nil || len(list)+n < longArray {
+		return turns.Grow(nil, list, n)
+	}
+	return turns.Grow(meterStopper{m}, list, n)
+}
+
+type meterStopper struct{ Meter }
+
+func (m meterStopper) Err() error { return m.Spend(0) }
 
 // CompareLong is Compare for values that may be long: arrays, rows, jsonb and citext, whose
 // comparison goes through all that is in them.

@@ -539,3 +539,19 @@ func rowCount(b []byte) (int, []byte, error) {
 	}
 	return decodeCount(b[1:])
 }
+
+// HasLongArray reports whether a tuple has an array that may be of ManyElements, or more.
+func HasLongArray(tuple []byte) bool {
+	if len(tuple) < ManyElements {
+		return false
+	}
+	_, b, err := decodeCount(tuple)
+	nested := 0
+	for err == nil && len(b) > 0 {
+		value := b
+		if b, err = skipDatum(b); value[0] == tagArray || value[0] == tagRecord {
+			nested += len(value) - len(b)
+		}
+	}
+	return nested >= ManyElements
+}

@@ -47,15 +47,28 @@ func (x *extra) summary() *summary {
 	if len(x.arr.Elems) < longArray {
 		return nil
 	}
-	return x.summarize()
+	s, _ := x.summarize(nil)
+	return s
 }
 
-func (x *extra) summarize() *summary {
+// Measure finds the size of a long array under a meter, which may be nil. Who asks for it later need not go through the elements.
+func (d Datum) Measure(m Meter) (err error) {
+	if d.kind == KindArray && len(d.x.arr.Elems) >= longArray {
+		_, err = d.x.summarize(m)
+	}
+	return err
+}
+
+func (x *extra) summarize(m Meter) (*summary, error) {
 	if s := x.sum.Load(); s != nil {
-		return s
+		return s, nil
 	}
 	var s summary
+	pace := pace{meter: m}
 	for i := range x.arr.Elems {
+		if err := pace.reached(4 * i); err != nil {
+			return nil, err
+		}
 		e := &x.arr.Elems[i]
 		s.kinds |= 1 << e.kind
 		if e.x == nil && e.kind < KindText { // most long arrays are of numbers
@@ -65,7 +78,7 @@ func (x *extra) summarize() *summary {
 		s.memory, s.least, s.tuple = s.memory+e.MemoryBytes(), s.least+e.LeastBytes(), s.tuple+TupleBytes(x.arr.Elems[i:i+1])
 	}
 	x.sum.Store(&s)
-	return &s
+	return &s, nil
 }
 
 // ElemsAre reports whether all elements of an array that are not NULL are of a kind.
@@ -79,4 +92,17 @@ func (d Datum) ElemsAre(kind Kind) bool {
 		}
 	}
 	return true
+}
+
+// ManyElements take about a millisecond to encode or decode.
+const ManyElements = 1 << 16
+
+// Elements counts the elements of the arrays, and the fields of the rows, among values.
+func Elements(values []Datum) (n int) {
+	for i := range values {
+		if x := values[i].x; x != nil {
+			n += len(x.arr.Elems)
+		}
+	}
+	return n
 }

@@ -61,3 +61,15 @@ func checkAsked(t *testing.T, format string, asked int64, v *Datum) {
 		t.Errorf("%s: %d bytes were asked for, %d are taken", format, asked, takes)
 	}
 }
+
+func TestArraysHaveMaxElements(t *testing.T) {
+	most := NewArray(Int4, make([]Datum, MaxElements))
+	more := NewArray(Int4, make([]Datum, MaxElements+1))
+	for d, want := range map[*Datum]bool{&most: true, &more: false} {
+		_, text := ParseText(TextOf(*d, Int4Array, nil), Int4Array, nil)
+		_, binary := ParseBinary(AppendBinary(nil, *d, Int4Array), Int4Array, nil)
+		if (text == nil) != want || (binary == nil) != want {
+			t.Errorf("%d elements: %v, %v", len(d.Array().Elems), text, binary)
+		}
+	}
+}

@@ -52,9 +52,9 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 		var buf apd.Decimal
 		return appendNumericText(dst, d.decimal(&buf), m)
 	case KindText:
-		return appendChars(dst, &d, t)
+		return appendChars(dst, &d, t, m)
 	case KindJSON, KindJSONB, KindEnum, KindCIText:
-		return append(dst, d.s...)
+		return appendLong(dst, d.s, m)
 	case KindBytes:
 		if t.isNetwork() {
 			return appendNetwork(dst, d, t)
@@ -63,7 +63,7 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 			return appendTID(dst, d.s)
 		}
 		if t.IsBits() {
-			return append(dst, d.s...)
+			return appendLong(dst, d.s, m)
 		}
 		if t.OID == TimeTZ.OID {
 			return appendTimeTZ(dst, d)
@@ -93,8 +93,8 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 }
 
 // appendChars appends a text, and the blanks at the end of a character(n) or bpchar.
-func appendChars(dst []byte, d *Datum, t Type) []byte {
-	dst = append(dst, d.s...)
+func appendChars(dst []byte, d *Datum, t Type, m Meter) []byte {
+	dst = appendLong(dst, d.s, m)
 	if t.OID != Char.OID {
 		return dst
 	}

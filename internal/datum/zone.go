@@ -34,6 +34,9 @@ type Zone struct {
 // FindZone finds a time zone by what AT TIME ZONE accepts: an abbreviation ("CET",
 // which is an offset) or what SET TIME ZONE accepts but for hours. It fails with 22023.
 func FindZone(name string) (Zone, error) {
+	if len(name) > maxShortText {
+		return Zone{}, badZone(name)
+	}
 	if a := findAbbreviation(strings.ToLower(name)); a != nil {
 		return a.find(), nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // fold is an aggregate whose state is one value: the first, then step of the
@@ -400,7 +401,11 @@ func (s *arrayAgg) Add(args []datum.Datum) error {
 		if err := s.env.reserve(int64(2*cap(s.list))*datum.SlotBytes + int64(s.size-s.told)); err != nil {
 			return err
 		}
-		s.told = s.size
+		list, err := turns.Grow(s.env.Interrupt, s.list, max(len(s.list), 1))
+		if err != nil {
+			return err
+		}
+		s.list, s.told = list, s.size
 	}
 	s.list = append(s.list, args[0])
 	return nil
@@ -410,7 +415,8 @@ func (s *arrayAgg) Final() (datum.Datum, error) {
 	if s.list == nil {
 		return datum.Datum{}, nil
 	}
-	return datum.NewArray(s.elem, s.list), nil
+	v := datum.NewArray(s.elem, s.list)
+	return v, v.Measure((*looker)(s.env))
 }
 
 func (s *arrayAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // In is Left [NOT] IN (list): Eq compares, element by element. All are of the
@@ -336,7 +337,7 @@ func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum,
 	var err error
 	switch {
 	case nested:
-		v, err = stack(elem, list)
+		v, err = e.stacked(elem, list)
 	case t.IsVector():
 		v = datum.NewVector(t, list)
 	default:
@@ -359,8 +360,8 @@ func (e *Env) Gather(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 	return e.array(t, list, nested)
 }
 
-// stack makes an array of arrays that have the same dimensions.
-func stack(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
+// stacked makes an array of arrays that have the same dimensions.
+func (e *Env) stacked(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
 	bad := func() error {
 		return pgerror.New(pgerror.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")
 	}
@@ -378,7 +379,14 @@ func stack(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
 		} else if !slices.Equal(dims[1:], a.Dims) {
 			return datum.Datum{}, bad()
 		}
-		elems = append(elems, a.Elems...)
+		err := datum.CheckElements(len(elems) + len(a.Elems))
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		if elems, err = turns.Grow(e.Interrupt, elems, len(a.Elems)); err != nil {
+			return datum.Datum{}, err
+		}
+		elems = e.appendElements(elems, a.Elems)
 	}
 	switch {
 	case empty == len(list):

@@ -32,7 +32,7 @@ func arrayCat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	elem, _ := c.Typ.Elem()
-	return datum.NewArrayDims(elem, dims, append(append(list, x.Elems...), y.Elems...)), nil
+	return datum.NewArrayDims(elem, dims, env.appendElements(env.appendElements(list, x.Elems), y.Elems)), nil
 }
 
 func joinDims(x, y []datum.Dim) ([]datum.Dim, bool) {
@@ -56,7 +56,7 @@ func joinDims(x, y []datum.Dim) ([]datum.Dim, bool) {
 }
 
 // trimArray is trim_array(array, n): without the last n of the first dimension.
-func trimArray(_ *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
+func trimArray(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	first := datum.Dim{Lower: 1}
 	if dims := a[0].Array().Dims; len(dims) > 0 {
 		first = dims[0]
@@ -66,7 +66,7 @@ func trimArray(_ *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.New(pgerror.ArraySubscriptError, "number of elements to trim must be between 0 and %d", first.Len)
 	}
 	elem, _ := c.Typ.Elem()
-	return slice(a[0], elem, []datum.Datum{{}, datum.NewInt(int64(first.Lower) + int64(first.Len) - 1 - n)}), nil
+	return slice(env, a[0], elem, []datum.Datum{{}, datum.NewInt(int64(first.Lower) + int64(first.Len) - 1 - n)})
 }
 
 // arrayFill is array_fill(value, lengths, lower bounds).
@@ -74,15 +74,15 @@ func arrayFill(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[1].IsNull() || len(a) > 2 && a[2].IsNull() {
 		return datum.Datum{}, pgerror.New(pgerror.NullValueNotAllowed, "dimension array or low bound array cannot be null")
 	}
+	if err := checkDims(len(a[1].Array().Elems)); err != nil {
+		return datum.Datum{}, err
+	}
 	lengths, lowers := a[1].Array(), slices.Repeat([]datum.Datum{datum.NewInt(1)}, len(a[1].Array().Elems))
 	if len(a) > 2 {
 		lowers = a[2].Array().Elems
 	}
 	if len(lengths.Dims) > 1 || len(a) > 2 && len(a[2].Array().Dims) > 1 || len(lowers) != len(lengths.Elems) {
 		return datum.Datum{}, errSubscripts()
-	}
-	if err := checkDims(len(lowers)); err != nil {
-		return datum.Datum{}, err
 	}
 	dims, size := make([]datum.Dim, len(lowers)), int64(1)
 	for i := range dims {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // oneDim returns an array's elements; an error for arrays of several dimensions.
@@ -32,7 +33,7 @@ func lowerBound(d datum.Datum) int32 {
 }
 
 // maxElements bounds the arrays that functions make.
-const maxElements = MaxValueBytes / 48
+const maxElements = datum.MaxElements
 
 // elementWork is what it costs to compare an element, beside its size.
 const elementWork = 8
@@ -58,12 +59,13 @@ func (e *Env) checkArray(v *datum.Datum) error {
 			return err
 		}
 	}
+	if err := v.Measure((*looker)(e)); err != nil {
+		return err
+	}
 	return e.Spend(int64(len(elems)) * 4)
 }
 
-func tooManyElements() error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", maxElements)
-}
+func tooManyElements() error { return datum.CheckElements(maxElements + 1) }
 
 // likeArray makes an array with the lower bound of another.
 func likeArray(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, error) {
@@ -85,7 +87,26 @@ func (e *Env) elements(n int) ([]datum.Datum, error) {
 	if err := e.reserve(int64(n) * datum.SlotBytes); err != nil {
 		return nil, err
 	}
-	return make([]datum.Datum, 0, n), e.Spend(int64(n) * 8)
+	list, err := turns.Grow(e.Interrupt, []datum.Datum{}, n)
+	if err != nil {
+		return nil, err
+	}
+	return list, e.Spend(int64(n) * 8)
+}
+
+// copyElements is copy in pieces. It stops early where evaluation has to end: the next Spend says why.
+func (e *Env) copyElements(dst, src []datum.Datum) int {
+	const piece = 4096
+	n := min(len(dst), len(src))
+	for at := 0; at < n && (at == 0 || e.Spend(4*piece) == nil); at += piece {
+		copy(dst[at:], src[at:min(n, at+piece)])
+	}
+	return n
+}
+
+// appendElements is copyElements to the end of a list that has the room.
+func (e *Env) appendElements(list, more []datum.Datum) []datum.Datum {
+	return list[:len(list)+e.copyElements(list[len(list):cap(list)], more)]
 }
 
 func arrayAppend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -97,7 +118,7 @@ func arrayAppend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	return likeArray(c.Typ, lowerBound(a[0]), append(append(out, list...), a[1]))
+	return likeArray(c.Typ, lowerBound(a[0]), append(env.appendElements(out, list), a[1]))
 }
 
 func arrayPrepend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -109,7 +130,7 @@ func arrayPrepend(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	return likeArray(c.Typ, lowerBound(a[1]), append(append(out, a[0]), list...))
+	return likeArray(c.Typ, lowerBound(a[1]), env.appendElements(append(out, a[0]), list))
 }
 
 func arrayLength(a, b datum.Datum) (datum.Datum, error) {
@@ -249,7 +270,7 @@ func arrayReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	list = append(list, a[0].Array().Elems...)
+	list = env.appendElements(list, a[0].Array().Elems)
 	for i, x := range list {
 		if env.Spend(elementWork) != nil {
 			break
@@ -362,7 +383,7 @@ func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, err
 		err = e.reserve(int64(len(list)) * datum.SlotBytes) // the room that sorting takes
 	}
 	if err == nil {
-		sorted = append(sorted, list...)
+		sorted = e.appendElements(sorted, list)
 		err = datum.Sort(e, sorted, e.Compare)
 	}
 	return func(x datum.Datum) bool {

@@ -46,6 +46,9 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	}
 	elem, _ := c.Typ.Elem()
 	indexes := a[2].Array().Elems
+	if err := checkDims(len(indexes)); err != nil {
+		return datum.Datum{}, err
+	}
 	at := make([]int64, len(indexes))
 	for i, x := range indexes {
 		if x.IsNull() {
@@ -75,7 +78,7 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 			return datum.Datum{}, err
 		}
 		grown = grown[:last-first+1]
-		copy(grown[lower-first:], elems)
+		env.copyElements(grown[lower-first:], elems)
 		grown[at[0]-first] = a[1]
 		return datum.NewArrayDims(elem, []datum.Dim{{Len: int32(len(grown)), Lower: int32(first)}}, grown), nil
 	}
@@ -88,9 +91,12 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		place = place*int64(d.Len) + n
 	}
 	changed, err := env.elements(len(elems))
-	changed = append(changed, elems...)
+	if err != nil {
+		return datum.Datum{}, err
+	}
+	changed = env.appendElements(changed, elems)
 	changed[place] = a[1]
-	return datum.NewArrayDims(elem, dims, changed), err
+	return datum.NewArrayDims(elem, dims, changed), nil
 }
 
 // jsonbAssigned sets the value at a path, and makes what is missing on the way there.
@@ -101,6 +107,9 @@ func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	value, path := "null", a[2].Array().Elems
 	if !a[1].IsNull() {
 		value = a[1].Text()
+	}
+	if len(path) > datum.MaxJSONDepth {
+		return datum.Datum{}, pgerror.New("54001", "a JSON value may be nested %d levels deep", datum.MaxJSONDepth)
 	}
 	for _, x := range path {
 		if x.IsNull() {
@@ -151,6 +160,9 @@ func (w *jsonWriter) gap(n int64) error {
 		return tooManyElements()
 	}
 	for range n {
+		if w.spend(elementWork); w.err != nil {
+			return w.err
+		}
 		w.element("null")
 	}
 	w.separate()

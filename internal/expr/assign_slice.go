@@ -98,25 +98,25 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	changed = changed[:length]
-	copy(changed[before:], elems)
+	env.copyElements(changed[before:], elems)
 	if len(dims) == 1 {
-		copy(changed[spans[0].first+before:spans[0].last+before], source)
+		env.copyElements(changed[spans[0].first+before:spans[0].last+before], source)
 		dims = []datum.Dim{{Len: int32(length), Lower: int32(int64(dims[0].Lower) - before)}}
 	} else {
-		setWithin(changed, dims, spans, source)
+		env.setWithin(changed, dims, spans, source)
 	}
 	v := datum.NewArrayDims(elem, dims, changed)
 	return v, env.checkArray(&v)
 }
 
 // setWithin sets the elements within the spans of several dimensions, and returns what is left of source.
-func setWithin(elems []datum.Datum, dims []datum.Dim, spans []span, source []datum.Datum) []datum.Datum {
+func (e *Env) setWithin(elems []datum.Datum, dims []datum.Dim, spans []span, source []datum.Datum) []datum.Datum {
 	if len(dims) == 1 {
-		return source[copy(elems[spans[0].first:spans[0].last], source):]
+		return source[e.copyElements(elems[spans[0].first:spans[0].last], source):]
 	}
 	size := int64(len(elems)) / int64(dims[0].Len)
 	for i := spans[0].first; i < spans[0].last; i++ {
-		source = setWithin(elems[i*size:(i+1)*size], dims[1:], spans[1:], source)
+		source = e.setWithin(elems[i*size:(i+1)*size], dims[1:], spans[1:], source)
 	}
 	return source
 }

@@ -56,14 +56,13 @@ func bitFunctions() []fun {
 // bitsOfInt is the lowest n bits of a number in two's complement; one bit where n is not given.
 func bitsOfInt(env *Env, v int64, n int) (datum.Datum, error) {
 	n = max(n, 1)
-	if err := env.reserve(2 * int64(n)); err != nil { // it is copied once
-		return datum.Null, err
+	w := writer{env: env}
+	w.room(n)
+	w.repeat(strconv.FormatInt(v>>63&1, 2), int64(n-64))
+	for i := min(n, 64) - 1; i >= 0; i-- {
+		w.byte('0' + byte(v>>i&1))
 	}
-	b := make([]byte, n)
-	for i := range b {
-		b[n-1-i] = '0' + byte(v>>min(i, 63)&1)
-	}
-	return datum.NewBytes(b), nil
+	return w.bytes()
 }
 
 // intOfBits reads up to size bits as a number in two's complement.
@@ -95,19 +94,24 @@ var bitwise = map[string]func(a, b byte) byte{
 func bitsBitwise(name string) costly2 {
 	op := bitwise[name]
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
-		out, err := env.bytesOf(a)
-		if err != nil {
-			return datum.Null, err
-		}
-		other := b.ByteString()
-		if len(out) != len(other) {
+		if len(a.ByteString()) != len(b.ByteString()) {
 			return datum.Null, pgerror.New(pgerror.StringDataLengthMismatch, "cannot %s bit strings of different sizes", name)
 		}
-		for i := range out {
-			out[i] = op(out[i], other[i])
-		}
-		return datum.NewBytes(out), nil
+		return env.combineBits(a.ByteString(), b.ByteString(), op)
 	}
+}
+
+// combineBits applies an operation to the digits of two bit strings of one length.
+func (e *Env) combineBits(a, b string, op func(a, b byte) byte) (datum.Datum, error) {
+	v, err := e.mapText(a, 4, func(piece string) string {
+		out := []byte(piece)
+		for i := range out {
+			out[i] = op(out[i], b[i])
+		}
+		b = b[len(piece):]
+		return string(out)
+	})
+	return datum.NewByteString(v.Text()), err
 }
 
 // startBitStrings is bit_and and its like over bit strings.
@@ -119,24 +123,19 @@ func startBitStrings(name string) func(*Env, *Aggregate) Accumulator {
 }
 
 func bitsNot(env *Env, a datum.Datum) (datum.Datum, error) {
-	out, err := env.bytesOf(a)
-	for i := range out {
-		out[i] ^= '0' ^ '1'
-	}
-	return datum.NewBytes(out), err
+	return env.combineBits(a.ByteString(), a.ByteString(), func(a, _ byte) byte { return a ^ '0' ^ '1' })
 }
 
 // bitsShift moves bits to the left, or, for n below 0, to the right. Zeros come in.
 func bitsShift(env *Env, a datum.Datum, n int64) (datum.Datum, error) {
-	s := a.ByteString()
+	s, w := a.ByteString(), writer{env: env}
 	size := int64(len(s))
-	if err := env.reserve(2 * size); err != nil {
-		return datum.Null, err
-	}
-	if n = max(min(n, size), -size); n < 0 {
-		return datum.NewByteString(strings.Repeat("0", int(-n)) + s[:size+n]), nil
-	}
-	return datum.NewByteString(s[n:] + strings.Repeat("0", int(n))), nil
+	n = max(min(n, size), -size)
+	w.room(len(s))
+	w.repeat("0", -n)
+	w.write(s[max(n, 0) : size+min(n, 0)])
+	w.repeat("0", n)
+	return w.bytes()
 }
 
 func bitsPosition(env *Env, a, sub datum.Datum) (datum.Datum, error) {

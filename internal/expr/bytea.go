@@ -41,7 +41,7 @@ func unknownEncoding(name string) error {
 func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 	s := a.ByteString()
 	w := writer{env: env}
-	switch name := strings.ToLower(format.Text()); name {
+	switch foldName(format.Text()) {
 	case "hex":
 		w.room(2 * len(s))
 		w.encoded(s, pieceBytes, func(piece string) string { return hex.EncodeToString([]byte(piece)) })
@@ -90,7 +90,7 @@ func escapeBytes(s string) string {
 
 // decode reads what encode writes.
 func decode(env *Env, a, format datum.Datum) (datum.Datum, error) {
-	switch strings.ToLower(format.Text()) {
+	switch foldName(format.Text()) {
 	case "hex":
 		return decodeHex(env, a.Text())
 	case "base64":
@@ -233,24 +233,18 @@ func getByte(a, n datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(s[n.Int()])), nil
 }
 
-// bytesOf is a copy of a bytea, to be changed and copied once more.
-func (e *Env) bytesOf(a datum.Datum) ([]byte, error) {
-	if err := e.reserve(2 * int64(len(a.ByteString()))); err != nil {
-		return nil, err
-	}
-	return a.Bytes(), nil
+// withByte is a bytea with another byte at one place.
+func (e *Env) withByte(s string, at int64, b byte) (datum.Datum, error) {
+	out, err := e.concat(s[:at], string([]byte{b}), s[at+1:])
+	return datum.NewByteString(out), err
 }
 
 func setByte(env *Env, a, n, v datum.Datum) (datum.Datum, error) {
-	b, err := env.bytesOf(a)
-	if err != nil {
+	s := a.ByteString()
+	if err := byteIndex(n.Int(), len(s)); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := byteIndex(n.Int(), len(b)); err != nil {
-		return datum.Datum{}, err
-	}
-	b[n.Int()] = byte(v.Int())
-	return datum.NewBytes(b), nil
+	return env.withByte(s, n.Int(), byte(v.Int()))
 }
 
 func getBit(a, n datum.Datum) (datum.Datum, error) {
@@ -262,22 +256,15 @@ func getBit(a, n datum.Datum) (datum.Datum, error) {
 }
 
 func setBit(env *Env, a, n, v datum.Datum) (datum.Datum, error) {
-	b, err := env.bytesOf(a)
-	if err != nil {
-		return datum.Datum{}, err
-	}
-	if err := byteIndex(n.Int(), len(b)*8); err != nil {
+	s := a.ByteString()
+	if err := byteIndex(n.Int(), len(s)*8); err != nil {
 		return datum.Datum{}, err
 	}
 	if v.Int() != 0 && v.Int() != 1 {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "new bit must be 0 or 1")
 	}
-	mask := byte(1) << (n.Int() % 8)
-	b[n.Int()/8] &^= mask
-	if v.Int() == 1 {
-		b[n.Int()/8] |= mask
-	}
-	return datum.NewBytes(b), nil
+	at, bit := n.Int()/8, n.Int()%8
+	return env.withByte(s, at, s[at]&^(1<<bit)|byte(v.Int())<<bit)
 }
 
 func byteOverlay(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {

@@ -1,9 +1,12 @@
 package expr
 
 import (
+	"context"
+	"slices"
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Volatility says when a function's result may change.
@@ -123,8 +126,12 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 		if err != nil || (c.strict && a.IsNull()) {
 			return datum.Datum{}, err
 		}
-		if err := env.Spend(callWork + weight(&a)); err != nil {
+		work := weight(&a)
+		if err := env.Spend(callWork + work); err != nil {
 			return datum.Datum{}, err
+		}
+		if work > asideWork && env.maySetAside(a) {
+			return c.aside(env, a)
 		}
 		v, err := c.f1(a)
 		env.untilLook -= weight(&v)
@@ -150,8 +157,12 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	var v datum.Datum
 	switch op := c.op; {
 	case op == opFn2:
-		if err := env.Spend(weight(a) + weight(b)); err != nil {
+		work := weight(a) + weight(b)
+		if err := env.Spend(work); err != nil {
 			return datum.Datum{}, err
+		}
+		if work > asideWork && env.maySetAside(*a, *b) {
+			return c.aside(env, *a, *b)
 		}
 		v, err = c.f2(*a, *b)
 		env.untilLook -= weight(&v)
@@ -263,6 +274,9 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 	if err := env.Spend(units); err != nil {
 		return datum.Datum{}, err
 	}
+	if units > asideWork && c.Typ.OID == datum.Numeric.OID && env.maySetAside(args...) {
+		return c.aside(env, args...)
+	}
 	v, err := c.fx(env, c, args)
 	if err != nil {
 		if ended := env.Spend(1); ended != nil { // the error may come from that
@@ -276,6 +290,35 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 		}
 	}
 	return v, env.Spend(1 + weight(&v))
+}
+
+// asideWork is the weight of a number of some 27,000 digits. From there on one division takes milliseconds.
+const asideWork = 1 << 18
+
+// maySetAside reports whether a call can be left to itself: its arguments are numbers, which share no memory with a row.
+func (e *Env) maySetAside(args ...datum.Datum) bool {
+	for i := range args {
+		if k := args[i].Kind(); k != datum.KindNumeric && k != datum.KindInt {
+			return false
+		}
+	}
+	return e.Interrupt != nil && !e.limited
+}
+
+// aside calls a function of long numbers, whose arithmetic cannot be interrupted, by turns.Aside.
+func (c *Call) aside(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
+	wanted, drop := context.WithCancel(context.Background())
+	defer drop()
+	args, own := slices.Clone(numbers), &Env{Interrupt: wanted, Turns: env.Turns}
+	return turns.Aside(env.Interrupt, func() (datum.Datum, error) {
+		switch c.op {
+		case opFn1:
+			return c.f1(args[0])
+		case opFn2:
+			return c.f2(args[0], args[1])
+		}
+		return c.fx(own, c, args)
+	})
 }
 
 // pairCall makes the call that compares or combines values of two types where

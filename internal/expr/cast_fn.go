@@ -180,24 +180,28 @@ func numericInt(name string) castFunction {
 	}
 }
 
-func numericDouble(_ *Env, v datum.Datum) (datum.Datum, error) {
+func numericDouble(env *Env, v datum.Datum) (datum.Datum, error) {
 	f := numericFloat(v.Numeric())
 	if !special(v.Numeric()) && (math.IsInf(f, 0) || f == 0 && signOf(v.Numeric()) != 0) {
-		return datum.Datum{}, outOfRangeText(v, "double precision")
+		return datum.Datum{}, outOfRangeText(env, v, "double precision")
 	}
 	return datum.NewFloat(f), nil
 }
 
-func numericReal(_ *Env, v datum.Datum) (datum.Datum, error) {
+func numericReal(env *Env, v datum.Datum) (datum.Datum, error) {
 	f := float64(float32(numericFloat(v.Numeric())))
 	if math.IsInf(f, 0) && !special(v.Numeric()) || f == 0 && signOf(v.Numeric()) != 0 && !nan(v.Numeric()) {
-		return datum.Datum{}, outOfRangeText(v, "real")
+		return datum.Datum{}, outOfRangeText(env, v, "real")
 	}
 	return datum.NewFloat(f), nil
 }
 
-func outOfRangeText(v datum.Datum, typ string) error {
-	return pgerror.New(pgerror.NumericValueOutOfRange, "%q is out of range for type %s", textOf(nil, v, datum.Numeric), typ)
+func outOfRangeText(env *Env, v datum.Datum, typ string) error {
+	text, err := env.textOf(v, datum.Numeric)
+	if err != nil {
+		return err
+	}
+	return pgerror.New(pgerror.NumericValueOutOfRange, "%q is out of range for type %s", text, typ)
 }
 
 // maxName is the length of a name in bytes.

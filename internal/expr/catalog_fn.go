@@ -30,16 +30,16 @@ var sizeUnits = map[string]int64{
 const maxSizeText = 100
 
 func sizeBytes(a datum.Datum) (datum.Datum, error) {
+	invalid := func() *pgerror.Error {
+		return pgerror.New(pgerror.InvalidParameterValue, "invalid size: \"%s\"", a.Text())
+	}
+	if len(a.Text()) > maxSizeText {
+		return datum.Datum{}, invalid()
+	}
 	s := strings.TrimSpace(a.Text())
 	end := strings.IndexFunc(s, func(c rune) bool { return !strings.ContainsRune("0123456789.+-", c) })
 	if end < 0 {
 		end = len(s)
-	}
-	invalid := func() *pgerror.Error {
-		return pgerror.New(pgerror.InvalidParameterValue, "invalid size: \"%s\"", a.Text())
-	}
-	if len(s) > maxSizeText {
-		return datum.Datum{}, invalid()
 	}
 	var n apd.Decimal
 	if _, _, err := n.SetString(s[:end]); err != nil {

@@ -38,8 +38,8 @@ func citextFunctions() []fun {
 		{90184, "replace", "citext,citext,citext", "text", "", fnx(citextReplace)},
 		{90185, "split_part", "citext,citext,int4", "text", "", fnx(citextPart)},
 		{90186, "translate", "citext,citext,text", "text", "", fnx(citextTranslate)},
-		{90187, "citext_larger", "citext,citext", "citext", "", fn2(enumLarger)},
-		{90188, "citext_smaller", "citext,citext", "citext", "", fn2(enumSmaller)},
+		{90187, "citext_larger", "citext,citext", "citext", "", citextExtreme(1)},
+		{90188, "citext_smaller", "citext,citext", "citext", "", citextExtreme(-1)},
 	}
 }
 
@@ -102,3 +102,13 @@ func citextTranslate(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 }
 
 func toCIText(_ *Env, v datum.Datum) (datum.Datum, error) { return datum.NewCIText(v.Text()), nil }
+
+// citextExtreme is the greater (1) or the smaller (-1) of two values; of equal ones the first.
+func citextExtreme(sign int) costly2 {
+	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
+		if sign*env.Compare(a, b) < 0 {
+			return b, nil
+		}
+		return a, nil
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // extensionFunctions is the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
@@ -116,7 +117,7 @@ func MakesNew(x Expr) bool {
 
 // hashOf finds the algorithm that a name means; nil if there is none.
 func hashOf(name string) func() hash.Hash {
-	switch strings.ToLower(name) {
+	switch foldName(name) {
 	case "md5":
 		return md5.New
 	case "sha1":
@@ -158,10 +159,11 @@ func keyedDigest(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if h == nil {
 		return datum.Null, noHash(a[2].Text())
 	}
-	if err := env.Spend(4 * weight(&a[1])); err != nil {
-		return datum.Null, err
+	key := octets(a[1])
+	if len(key) > pieceBytes { // as RFC 2104 has it for all keys beyond a block
+		key = string(env.hash(h(), key))
 	}
-	return datum.NewBytes(env.hash(hmac.New(h, []byte(octets(a[1]))), octets(a[0]))), nil
+	return datum.NewBytes(env.hash(hmac.New(h, []byte(key)), octets(a[0]))), nil
 }
 
 func randomBytes(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
@@ -179,29 +181,53 @@ func randomBytes(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 
 // trigrams are the groups of three letters of the words of a text, each once, ascending.
 func trigrams(env *Env, s string) ([]string, error) {
-	if err := env.Spend(16 * int64(len(s))); err != nil {
-		return nil, err
-	}
 	if err := env.reserve(40 * int64(len(s))); err != nil {
 		return nil, err
 	}
 	var list []string
-	words := strings.FieldsFunc(strings.ToLower(s), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
-	for _, word := range words {
-		letters := []rune("  " + word + " ")
-		for i := range len(letters) - 2 {
-			list = append(list, string(letters[i:i+3]))
+	seen, blank := map[[3]rune]bool{}, [3]rune{' ', ' ', ' '}
+	last := blank
+	add := func(r rune) {
+		if last = [3]rune{last[1], last[2], r}; !seen[last] {
+			seen[last], list = true, append(list, string(last[:]))
 		}
 	}
-	slices.Sort(list)
-	return slices.Compact(list), nil
+	endWord := func() {
+		if last != blank {
+			add(' ')
+			last = blank
+		}
+	}
+	for rest := s; rest != ""; {
+		piece := cutRunes(rest, 4096)
+		for _, r := range piece {
+			if r = unicode.ToLower(r); unicode.IsLetter(r) || unicode.IsDigit(r) {
+				add(r)
+			} else {
+				endWord()
+			}
+		}
+		err := env.Spend(16 * int64(len(piece)))
+		if err == nil {
+			list, err = turns.Grow(env.Interrupt, list, min(len(list), 4096))
+		}
+		if err != nil {
+			return nil, err
+		}
+		rest = rest[len(piece):]
+	}
+	endWord()
+	return Sort(env, list, strings.Compare)
 }
 
 func showTrigrams(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	list, err := trigrams(env, a[0].Text())
-	elems := make([]datum.Datum, len(list))
-	for i, s := range list {
-		elems[i] = datum.NewText(s)
+	if err != nil {
+		return datum.Null, err
+	}
+	elems, err := env.elements(len(list))
+	for i := 0; err == nil && i < len(list); i++ {
+		elems, err = append(elems, datum.NewText(list[i])), env.interruptedAt(i)
 	}
 	return datum.NewArray(datum.Text, elems), err
 }
@@ -218,6 +244,9 @@ func likeness(env *Env, a, b string) (float32, error) {
 	}
 	common := 0
 	for i, j := 0, 0; i < len(x) && j < len(y); {
+		if err := env.Spend(elementWork); err != nil {
+			return 0, err
+		}
 		switch c := strings.Compare(x[i], y[j]); {
 		case c == 0:
 			common, i, j = common+1, i+1, j+1

@@ -14,7 +14,7 @@ import (
 
 // unit is a field of EXTRACT and date_trunc, by its first name.
 func unit(name string) string {
-	name = unitName(name)
+	name = foldName(name)
 	for _, u := range [...][]string{
 		{"century", "c", "cent", "centuries"}, {"day", "d", "days"}, {"decade", "dec", "decades", "decs"},
 		{"hour", "h", "hours", "hr", "hrs"}, {"julian", "j", "jd"},
@@ -35,8 +35,8 @@ func unit(name string) string {
 	return ""
 }
 
-// unitName reads a name as an identifier: in lower case, and no longer than one.
-func unitName(s string) string {
+// foldName reads a name as an identifier: in lower case, and no longer than one.
+func foldName(s string) string {
 	if len(s) > maxName {
 		s = cutBytes(s, maxName)
 	}
@@ -45,16 +45,16 @@ func unitName(s string) string {
 
 func badUnit(name string, t datum.Type) error {
 	if unit(name) == "" {
-		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", unitName(name), t)
+		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", foldName(name), t)
 	}
-	return pgerror.New(pgerror.FeatureNotSupported, "unit \"%s\" not supported for type %s", unitName(name), t)
+	return pgerror.New(pgerror.FeatureNotSupported, "unit \"%s\" not supported for type %s", foldName(name), t)
 }
 
 // badTruncUnit is badUnit for date_trunc, which does not know what no duration has.
 func badTruncUnit(name string, t datum.Type) error {
 	switch unit(name) {
 	case "dow", "doy", "epoch", "isodow", "isoyear", "julian":
-		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", strings.ToLower(name), t)
+		return pgerror.New(pgerror.InvalidParameterValue, "unit \"%s\" not recognized for type %s", foldName(name), t)
 	}
 	return badUnit(name, t)
 }

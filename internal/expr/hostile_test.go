@@ -17,11 +17,13 @@ import (
 // Every function, operator and cast of the catalog is called here with the largest and
 // oddest arguments that its types allow, and has to keep its bounds.
 
-// hostileSize is the length of long texts: some pieces.
-const hostileSize = 5*pieceBytes + 3
+// hostileSize is the length of long texts, and of long arrays.
+type hostileSize struct{ bytes, elements int }
+
+var somePieces = hostileSize{5*pieceBytes + 3, 5 * pieceBytes / 64}
 
 // testRow is a row of texts.
-func testRow(t *testing.T, texts ...string) datum.Datum {
+func testRow(t testing.TB, texts ...string) datum.Datum {
 	row, fields := &datum.RowType{Names: texts}, []datum.Datum{}
 	for _, s := range texts {
 		row.Types, fields = append(row.Types, datum.Text), append(fields, datum.NewText(s))
@@ -34,8 +36,8 @@ func testRow(t *testing.T, texts ...string) datum.Datum {
 }
 
 // hostileValues are values of a type, the short ones first.
-func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
-	long := func(s string) datum.Datum { return datum.NewText(strings.Repeat(s, hostileSize/len(s))) }
+func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum {
+	long := func(s string) datum.Datum { return datum.NewText(strings.Repeat(s, size.bytes/len(s))) }
 	texts := func(list ...string) (values []datum.Datum) {
 		for _, s := range list {
 			v, err := datum.ParseText(s, typ, nil)
@@ -58,7 +60,7 @@ func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
 	case datum.Int2.OID:
 		return ints(0, 1, -1, 7, math.MaxInt16, math.MinInt16)
 	case datum.Int4.OID:
-		return ints(0, 1, -1, 3, hostileSize/2, 1000000, math.MaxInt32, math.MinInt32)
+		return ints(0, 1, -1, 3, int64(size.bytes/2), 1000000, math.MaxInt32, math.MinInt32)
 	case datum.Int8.OID:
 		return ints(0, 1, -1, 100, math.MaxInt64, math.MinInt64)
 	case datum.OID.OID:
@@ -79,17 +81,17 @@ func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
 		return texts("0", "1", "-2.5", "0.00000000000000000001", "NaN", "Infinity", strings.Repeat("9", 400)+".5",
 			"1e-16383", "1e131071", strings.Repeat("7", 60000)+"."+strings.Repeat("3", 16383), "1."+strings.Repeat("0", 16000))
 	case datum.TID.OID:
-		return append(texts("(0,1)", "(x)"), datum.NewByteString("\x01"+strings.Repeat("a", hostileSize)+"\x00\x01"))
+		return append(texts("(0,1)", "(x)"), datum.NewByteString("\x01"+strings.Repeat("a", size.bytes)+"\x00\x01"))
 	case datum.CIText.OID:
-		return append(texts("", "a", "É", `\`, "%", "g"), datum.NewCIText(strings.Repeat("Aé", hostileSize/3)), datum.NewCIText(strings.Repeat("aÉ", hostileSize/3)+"("))
+		return append(texts("", "a", "É", `\`, "%", "g"), datum.NewCIText(strings.Repeat("Aé", size.bytes/3)), datum.NewCIText(strings.Repeat("aÉ", size.bytes/3)+"("))
 	case datum.Text.OID, datum.Varchar.OID, datum.Char.OID, datum.Unknown.OID:
 		return append(texts("", "a", "é", " ", `\`, "%", "_", "2020-01-01", "UTF8", "hex", "base64", "escape", "year", "UTC", "g", "9,999.99", "YYYY-MM-DD"),
-			long("a"), long("é"), long("ab "), long(`\`), long("%a_"), long("'\""), long("1"), long("(a|b)*"), datum.NewText("%"+strings.Repeat("a", hostileSize/2)+"_b%"))
+			long("a"), long("é"), long("ab "), long(`\`), long("%a_"), long("'\""), long("1"), long("(a|b)*"), datum.NewText("%"+strings.Repeat("a", size.bytes/2)+"_b%"))
 	case datum.Name.OID:
 		return texts("", "name", "UTF8", strings.Repeat("n", 63))
 	case datum.Bytea.OID:
-		return []datum.Datum{datum.NewByteString(""), datum.NewByteString("\x00\xff"), datum.NewByteString(strings.Repeat("\xff", hostileSize)),
-			datum.NewByteString(strings.Repeat("a\\", hostileSize/2))}
+		return []datum.Datum{datum.NewByteString(""), datum.NewByteString("\x00\xff"), datum.NewByteString(strings.Repeat("\xff", size.bytes)),
+			datum.NewByteString(strings.Repeat("a\\", size.bytes/2))}
 	case datum.UUID.OID:
 		return texts("00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff")
 	case datum.Inet.OID:
@@ -101,7 +103,7 @@ func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
 	case datum.TimeTZ.OID:
 		return texts("00:00+15:59", "24:00-15:59")
 	case datum.Bit.OID, datum.Varbit.OID:
-		return []datum.Datum{datum.NewByteString("1"), datum.NewByteString(strings.Repeat("10", hostileSize/2))}
+		return []datum.Datum{datum.NewByteString("1"), datum.NewByteString(strings.Repeat("10", size.bytes/2))}
 	case datum.Date.OID:
 		return texts("2000-01-01", "4713-01-01 BC", "5874897-12-31", "infinity", "-infinity")
 	case datum.Time.OID:
@@ -116,22 +118,22 @@ func hostileValues(t *testing.T, typ datum.Type) []datum.Datum {
 	case datum.JSON.OID, datum.JSONB.OID:
 		deep := strings.Repeat("[", 900) + strings.Repeat("]", 900)
 		return texts("null", "1", `"a"`, "{}", "[]", `{"a": {"b": [1, 2, {"c": null}]}}`, deep,
-			"["+strings.Repeat(`"a", `, hostileSize/5)+`1]`, `["`+strings.Repeat("a", hostileSize)+`"]`,
-			"["+strings.Repeat("["+deep+", 1], ", hostileSize/2000)+"1]", `{"a": "`+strings.Repeat(`\n`, hostileSize/2)+`"}`)
+			"["+strings.Repeat(`"a", `, size.bytes/5)+`1]`, `["`+strings.Repeat("a", size.bytes)+`"]`,
+			"["+strings.Repeat("["+deep+", 1], ", size.bytes/2000)+"1]", `{"a": "`+strings.Repeat(`\n`, size.bytes/2)+`"}`)
 	}
 	if typ.OID == datum.Record.OID {
-		return []datum.Datum{testRow(t), testRow(t, "a", strings.Repeat(`\"`, hostileSize/2)), testRow(t, slices.Repeat([]string{"a,"}, hostileSize/64)...)}
+		return []datum.Datum{testRow(t), testRow(t, "a", strings.Repeat(`\"`, size.bytes/2)), testRow(t, slices.Repeat([]string{"a,"}, size.bytes/64)...)}
 	}
 	elem, ok := typ.Elem()
 	if !ok {
 		return nil
 	}
-	values := hostileValues(t, elem)
+	values := hostileValues(t, elem, size)
 	last := values[len(values)-1]
 	return []datum.Datum{
 		datum.NewArray(elem, values[max(len(values)-3, 0):][:1]), // of int4: a million
 		datum.NewArray(elem, nil), datum.NewArray(elem, slices.Clone(values[:2])), datum.NewArray(elem, []datum.Datum{{}, values[0]}),
-		datum.NewArray(elem, slices.Repeat(values[:1], hostileSize/64)), datum.NewArray(elem, slices.Repeat([]datum.Datum{last}, 40)),
+		datum.NewArray(elem, slices.Repeat(values[:1], size.elements)), datum.NewArray(elem, slices.Repeat([]datum.Datum{last}, 40)),
 		datum.NewArrayDims(elem, []datum.Dim{{Len: 2, Lower: -5}, {Len: 3, Lower: 0}}, slices.Repeat(values[:2], 3)),
 	}
 }
@@ -196,7 +198,7 @@ func (h *hostileCall) String() string {
 
 func (h *hostileCall) size() (n int64) {
 	for _, a := range h.args {
-		n += int64(textSize(a, datum.Type{}))
+		n += int64(TextSize(a, datum.Type{}))
 	}
 	return n
 }
@@ -245,7 +247,7 @@ func (h *hostileCall) check(t *testing.T) {
 }
 
 // forEveryFunction makes calls of all functions of the catalog; only: of that name alone.
-func forEveryFunction(t *testing.T, only string, each func(h *hostileCall)) {
+func forEveryFunction(t testing.TB, size hostileSize, only string, each func(h *hostileCall)) {
 	ids := make([]uint32, 0, len(catalog().byID))
 	for id, fn := range catalog().byID {
 		if fn.Supported && (only == "" || only == fn.Name) {
@@ -253,6 +255,7 @@ func forEveryFunction(t *testing.T, only string, each func(h *hostileCall)) {
 		}
 	}
 	slices.Sort(ids)
+	known := map[datum.Type][]datum.Datum{}
 	for _, id := range ids {
 		fn, rnd := catalog().byID[id], rand.New(rand.NewPCG(5, uint64(id)))
 		values := make([][]datum.Datum, len(fn.Args))
@@ -263,7 +266,10 @@ func forEveryFunction(t *testing.T, only string, each func(h *hostileCall)) {
 				typ, _ = typ.Elem()
 			}
 			params[i] = NewParam(i, typ)
-			if values[i] = hostileValues(t, typ); len(values[i]) == 0 {
+			if known[typ] == nil {
+				known[typ] = hostileValues(t, typ, size)
+			}
+			if values[i] = known[typ]; len(values[i]) == 0 {
 				t.Fatalf("%s: no values of type %s", fn.Name, typ)
 			}
 		}
@@ -285,7 +291,7 @@ func forEveryFunction(t *testing.T, only string, each func(h *hostileCall)) {
 
 func TestEveryFunctionKeepsItsBounds(t *testing.T) {
 	called := 0
-	forEveryFunction(t, "", func(h *hostileCall) {
+	forEveryFunction(t, somePieces, "", func(h *hostileCall) {
 		h.check(t)
 		called++
 	})
@@ -301,7 +307,7 @@ func TestImmutableFunctionsHeedNoSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forEveryFunction(t, "", func(h *hostileCall) {
+	forEveryFunction(t, somePieces, "", func(h *hostileCall) {
 		if VolatilityOf(h.e) != Immutable || h.size() > 1000 {
 			return
 		}

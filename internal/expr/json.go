@@ -439,6 +439,7 @@ func jsonObject(binary bool) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		keys := a[0].Array().Elems
 		var values []datum.Datum
+		step := 1
 		if err := jsonObjectDims(a); err != nil {
 			return datum.Datum{}, err
 		}
@@ -451,15 +452,12 @@ func jsonObject(binary bool) fnx {
 			if len(keys)%2 != 0 {
 				return datum.Datum{}, pgerror.New(pgerror.ArraySubscriptError, "array must have even number of elements")
 			}
-			var odd []datum.Datum
-			for i := 0; i < len(keys); i += 2 {
-				odd, values = append(odd, keys[i]), append(values, keys[i+1])
-			}
-			keys = odd
+			values, step = keys[min(1, len(keys)):], 2
 		}
 		w := writer{env: env}
 		w.byte('{')
-		for i, k := range keys {
+		for i := 0; i < len(keys); i += step {
+			k := keys[i]
 			if w.spend(callWork); w.err != nil {
 				break
 			}

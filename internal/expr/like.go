@@ -28,7 +28,7 @@ const likeWork = 4
 
 // cut takes the first part off a pattern; more says that a % follows it.
 func (l *liker) cut(pattern string) (part likePart, rest string, more bool) {
-	for i := 0; i < len(pattern); i++ {
+	for i, steps := 0, 1; i < len(pattern); i, steps = i+1, steps+1 {
 		switch pattern[i] {
 		case '%':
 			part.raw = pattern[:i]
@@ -42,7 +42,7 @@ func (l *liker) cut(pattern string) (part likePart, rest string, more bool) {
 				return part, "", false
 			}
 		}
-		if i%pieceBytes == pieceBytes-1 && l.env.Spend(pieceBytes) != nil {
+		if steps%pieceBytes == 0 && l.env.Spend(pieceBytes) != nil {
 			break
 		}
 	}
@@ -92,7 +92,7 @@ func (l *liker) literal(p *likePart) string {
 	}
 	w := writer{env: l.env}
 	w.room(len(p.raw))
-	for s := p.raw; s != ""; {
+	for s := p.raw; s != "" && w.err == nil; {
 		i := strings.IndexByte(s, '\\')
 		if i < 0 || i+1 == len(s) {
 			w.write(s)

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Long values are read and made in pieces, so that evaluation can be ended in between.
@@ -271,7 +272,7 @@ func (w *writer) spend(units int64) {
 func (e *Env) interruptedAt(step int) error { return lookAt(e.Interrupt, step) }
 
 // Interrupter ends long work with its error, as a context does. Where it is nil nothing does.
-type Interrupter interface{ Err() error }
+type Interrupter = turns.Stopper
 
 // lookAt is the error of stop at every 256th step of a loop.
 func lookAt(stop Interrupter, step int) error {

@@ -529,6 +529,8 @@ func numericFloat(d *apd.Decimal) float64 {
 		return math.Inf(-1)
 	case special(d):
 		return math.Inf(1)
+	case d.Coeff.BitLen()*3/10+int(d.Exponent) > 400: // to write all its digits would take long
+		return math.Inf(d.Sign())
 	}
 	f, _ := d.Float64()
 	return f

@@ -13,6 +13,9 @@ func parseIdent(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	wrong := func(detail string) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "string is not a valid identifier: \"%s\"", whole).WithDetail("%s", detail)
 	}
+	if len(whole) > pieceBytes {
+		return datum.Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "a name can have %d bytes", pieceBytes)
+	}
 	var names []datum.Datum
 	rest := skipSpace(whole)
 	for {

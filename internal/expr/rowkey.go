@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
@@ -40,7 +41,7 @@ func rowKey(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 
 // rowValue is the key of one column that a tid stands for, of the type of the other argument; NULL where it has none.
 func rowValue(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	if a[0].IsNull() {
+	if a[0].IsNull() || len(a[0].ByteString()) > pieceBytes { // no key is so long
 		return datum.Null, nil
 	}
 	v, rest, err := datum.DecodeKeyPart([]byte(a[0].ByteString()), c.Typ)
@@ -63,7 +64,7 @@ func rowValues(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		}
 		var v datum.Datum
 		v, err = rowValue(env, of, []datum.Datum{tid})
-		list = append(list, v)
+		list, err = append(list, v), cmp.Or(err, env.Spend(callWork))
 	}
 	return datum.NewArray(elem, list), err
 }

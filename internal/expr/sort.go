@@ -1,6 +1,10 @@
 package expr
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/turns"
+)
 
 // sortedAtOnce is how many values are sorted, or merged, between two looks at Env.Interrupt.
 const sortedAtOnce = 4096
@@ -17,7 +21,10 @@ func Sort[T any](env *Env, list []T, compare func(a, b T) int) ([]T, error) {
 	}
 	var merged []T
 	for width := sortedAtOnce; width < len(list); width *= 2 {
-		merged = slices.Grow(merged[:0], len(list))
+		var err error
+		if merged, err = turns.Grow(env.Interrupt, merged[:0], len(list)); err != nil {
+			return nil, err
+		}
 		for from := 0; from < len(list); from += 2 * width {
 			middle, end := min(from+width, len(list)), min(from+2*width, len(list))
 			a, b := list[from:middle], list[middle:end]

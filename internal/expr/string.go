@@ -168,7 +168,10 @@ func (e *Env) runeCount(s string) int64 {
 // runeOffset is that of character n, which may lie far behind.
 func (e *Env) runeOffset(s string, n int64) int {
 	at := 0
-	for n > pieceBytes && len(s)-at > pieceBytes && e.Spend(pieceBytes) == nil {
+	for n > pieceBytes && len(s)-at > pieceBytes {
+		if e.Spend(pieceBytes) != nil {
+			return at
+		}
 		piece := s[at : at+textPiece(s[at:])]
 		n -= int64(utf8.RuneCountInString(piece))
 		at += len(piece)

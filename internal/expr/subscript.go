@@ -1,8 +1,10 @@
 package expr
 
 import (
+	"cmp"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Subscript is Array[i][j]...: an element.
@@ -193,16 +195,16 @@ func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	elem, _ := e.Type().Elem()
-	return slice(a, elem, bounds), nil
+	return slice(env, a, elem, bounds)
 }
 
 // slice cuts the part between bounds, a lower and an upper one for each of the first
 // dimensions, out of an array; NULL is the array's own.
-func slice(a datum.Datum, elem datum.Type, bounds []datum.Datum) datum.Datum {
+func slice(env *Env, a datum.Datum, elem datum.Type, bounds []datum.Datum) (datum.Datum, error) {
 	v := a.Array()
 	empty := datum.NewArray(elem, nil)
 	if len(v.Dims) < len(bounds)/2 || len(v.Dims) == 0 {
-		return empty
+		return empty, nil
 	}
 	from := make([]int, len(v.Dims))
 	dims := make([]datum.Dim, len(v.Dims))
@@ -218,19 +220,22 @@ func slice(a datum.Datum, elem datum.Type, bounds []datum.Datum) datum.Datum {
 			}
 		}
 		if lower > upper {
-			return empty
+			return empty, nil
 		}
 		from[i] = int(lower - int64(d.Lower))
 		dims[i] = datum.Dim{Len: int32(upper - lower + 1), Lower: 1}
 		size *= int(dims[i].Len)
 	}
-	elems := make([]datum.Datum, 0, size)
+	elems, err := turns.Grow(env.Interrupt, []datum.Datum{}, size)
+	if err != nil {
+		return datum.Datum{}, err
+	}
 	var take func(dim, at int)
 	take = func(dim, at int) {
 		at = at*int(v.Dims[dim].Len) + from[dim]
 		n := int(dims[dim].Len)
 		if dim == len(dims)-1 {
-			elems = append(elems, v.Elems[at:at+n]...)
+			elems = env.appendElements(elems, v.Elems[at:at+n])
 			return
 		}
 		for i := range n {
@@ -238,7 +243,8 @@ func slice(a datum.Datum, elem datum.Type, bounds []datum.Datum) datum.Datum {
 		}
 	}
 	take(0, 0)
-	return datum.NewArrayDims(elem, dims, elems)
+	out := datum.NewArrayDims(elem, dims, elems)
+	return out, cmp.Or(out.Measure((*looker)(env)), env.Spend(1))
 }
 
 func (e *Subscript) children() []Expr { return append([]Expr{e.Array}, e.Indexes...) }

@@ -24,7 +24,7 @@ func (e *Env) textOf(v datum.Datum, t datum.Type) (string, error) {
 			return v.Text(), nil
 		}
 	}
-	if textSize(v, t) <= pieceBytes {
+	if TextSize(v, t) <= pieceBytes {
 		return datum.TextOf(v, t, e.Format), nil
 	}
 	w := writer{env: e}
@@ -44,8 +44,8 @@ func hasOIDAlias(v datum.Datum) bool {
 	return false
 }
 
-// textSize is about the length of a value's text, without what is escaped in it.
-func textSize(v datum.Datum, t datum.Type) int {
+// TextSize is about the length of a value's text, without what is escaped in it.
+func TextSize(v datum.Datum, t datum.Type) int {
 	switch v.Kind() {
 	case datum.KindText, datum.KindJSON, datum.KindJSONB, datum.KindCIText:
 		if n, ok := t.MaxLen(); ok && t.OID == datum.Char.OID {
@@ -60,7 +60,7 @@ func textSize(v datum.Datum, t datum.Type) int {
 		elem, _ := t.Elem()
 		n := 2
 		for _, x := range v.Array().Elems {
-			n += textSize(x, elem) + 1
+			n += TextSize(x, elem) + 1
 		}
 		return n
 	case datum.KindRecord:
@@ -71,7 +71,7 @@ func textSize(v datum.Datum, t datum.Type) int {
 
 // value writes the text of a value.
 func (w *writer) value(v datum.Datum, t datum.Type) {
-	small := textSize(v, t) <= pieceBytes
+	small := TextSize(v, t) <= pieceBytes
 	switch {
 	case small:
 		w.write(datum.TextOf(v, t, w.env.Format))
@@ -145,7 +145,7 @@ func (w *writer) level(dims []datum.Dim, elems []datum.Datum, elem datum.Type) {
 		}
 		n, size := 0, 0
 		for n < len(elems) && size < pieceBytes {
-			if size += textSize(elems[n], elem) + 8; size >= pieceBytes && n > 0 {
+			if size += TextSize(elems[n], elem) + 8; size >= pieceBytes && n > 0 {
 				break
 			}
 			n++

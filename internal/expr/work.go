@@ -83,6 +83,11 @@ func (e *Env) interrupted() error {
 	return e.Interrupt.Err()
 }
 
+// looker is a datum.Meter that only asks Interrupt: for work that is done once for a value, by whoever comes first.
+type looker Env
+
+func (l *looker) Spend(int64) error { return (*Env)(l).interrupted() }
+
 // reserve asks for the memory of a value before it is made.
 func (e *Env) reserve(bytes int64) error {
 	if bytes <= smallValue || e.Reserve == nil {

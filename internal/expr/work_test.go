@@ -3,7 +3,10 @@ package expr
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/datum"
 )
 
 // Interrupt is asked after each lookWork of work, however it is divided, and ends all
@@ -53,5 +56,51 @@ func TestLimitWorkIsExact(t *testing.T) {
 		if err := env.Spend(100 * limit); err != nil {
 			t.Error("without a limit:", err)
 		}
+	}
+}
+
+// TestLongArgumentsAreReadInPieces: these functions look at Interrupt all along, not only before and behind their work.
+func TestLongArgumentsAreReadInPieces(t *testing.T) {
+	const n = 64 * pieceBytes
+	text, bits := datum.NewText(strings.Repeat("a", n)), datum.NewByteString(strings.Repeat("1", n))
+	folded := datum.NewCIText(strings.Repeat("É", n))
+	for _, c := range []struct {
+		name  string
+		types []datum.Type
+		args  []datum.Datum
+	}{
+		{"show_trgm", []datum.Type{datum.Text}, []datum.Datum{text}},
+		{"textlike", []datum.Type{datum.Text, datum.Text}, []datum.Datum{datum.NewText(""), datum.NewText("_" + strings.Repeat(`\a`, n))}},
+		{"bitand", []datum.Type{datum.Bit, datum.Bit}, []datum.Datum{bits, bits}},
+		{"set_byte", []datum.Type{datum.Bytea, datum.Int4, datum.Int4}, []datum.Datum{bits, datum.NewInt(1), datum.NewInt(1)}},
+		{"citext_larger", []datum.Type{datum.CIText, datum.CIText}, []datum.Datum{folded, datum.NewCIText(strings.Repeat("é", n))}},
+	} {
+		var params []Expr
+		for i, typ := range c.types {
+			params = append(params, NewParam(i, typ))
+		}
+		call, err := NewFunction(c.name, params...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := call.Eval(&Env{Params: c.args, Interrupt: &stopper{looks: 8}}); !errors.Is(err, errStopped) {
+			t.Errorf("%s was not ended: %v", c.name, err)
+		}
+	}
+}
+
+// TestLongNumbersAreComputedAside: the result is the same, and an end is heeded before it is there.
+func TestLongNumbersAreComputedAside(t *testing.T) {
+	square, _ := datum.ParseText("4e60000", datum.Numeric, nil)
+	root, _ := datum.ParseText("2e30000", datum.Numeric, nil)
+	call, err := NewFunction("sqrt", NewParam(0, datum.Numeric))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: t.Context()}); err != nil || !datum.Equal(got, root) {
+		t.Errorf("another root: %v", err)
+	}
+	if _, err := call.Eval(&Env{Params: []datum.Datum{square}, Interrupt: &stopper{looks: 1}}); !errors.Is(err, errStopped) {
+		t.Errorf("was not ended: %v", err)
 	}
 }
