@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -98,5 +99,33 @@ func TestShortCommandsAreEstimated(t *testing.T) {
 		if cost := m.Estimate(c.append(nil)); cost < 3*time.Millisecond {
 			t.Errorf("%T costs %v", c, cost)
 		}
+	}
+}
+
+// A statement makes, restarts or drops no more sequences with its tables than an entry of the log has time for.
+func TestManySequencesAreRefused(t *testing.T) {
+	o := startOracle(t)
+	create := func(name string, serials int) (*catalog.Table, error) {
+		spec := tableSpec(name, true)
+		for i := range serials {
+			spec.Table.Columns = append(spec.Table.Columns, catalog.Column{Name: fmt.Sprint("s", i), Type: datum.Int8, Serial: true})
+		}
+		table, _, err := o.cache.CreateTable(o.ctx(), spec)
+		return table, err
+	}
+	_, err := create("wide", maxNewSequences+1)
+	wantLimit(t, "serial columns", err)
+	var refs []catalog.TableRef
+	for i := range maxDroppedSequences/maxNewSequences + 1 {
+		table, err := create(fmt.Sprint("t", i), maxNewSequences)
+		if err != nil {
+			t.Fatal(err)
+		}
+		refs = append(refs, catalog.TableRef{ID: table.ID, Version: table.Version})
+	}
+	wantLimit(t, "restart", o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: refs, RestartIdentity: true}))
+	wantLimit(t, "drop", o.cache.Drop(o.ctx(), catalog.Drop{Tables: refs}))
+	if err := o.cache.Drop(o.ctx(), catalog.Drop{Tables: refs[1:]}); err != nil {
+		t.Error(err)
 	}
 }

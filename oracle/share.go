@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -19,6 +20,11 @@ const (
 	// maxFencedBytes bounds the descriptions of tables that are dropped or held at once. Of those that are truncated, or
 	// that new foreign keys refer to, one entry of the log writes new ones: maxPublishedBytes bounds them.
 	maxFencedBytes = 4 << 20
+	// maxDroppedSequences go with the tables of one statement, maxRestartedSequences begin anew, and maxNewSequences are made for
+	// the columns of one table: each takes an entry of the log some 15 ms.
+	maxDroppedSequences   = 6000
+	maxRestartedSequences = 2000
+	maxNewSequences       = 250
 	// defaultShare is what a role has where catalog.ShareSetting says nothing, in percent.
 	defaultShare = 50
 )
@@ -256,7 +262,7 @@ func (m *Machine) refuse(r *schemaRequest) *pgerror.Error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := &m.st
-	if err := s.refuseFenced(r); err != nil {
+	if err := cmp.Or(s.refuseFenced(r), s.refuseSequences(r)); err != nil {
 		return err
 	}
 	g := growth{state: s, of: make(map[object.RoleID]*holdings), entries: make(map[object.OID]*catalog.Entry)}
@@ -325,4 +331,39 @@ func (s *state) refuseFenced(r *schemaRequest) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d tables with %d bytes of descriptions", len(refs), bytes).
 		WithDetail("This one can change tables with %d bytes, those of a thousand of usual size or more.", most).
 		WithHint("Use several statements, each for some of the tables.")
+}
+
+// refuseSequences refuses to make, to restart or to drop more sequences with tables than one entry of the log has time for.
+func (s *state) refuseSequences(r *schemaRequest) *pgerror.Error {
+	var n, most int
+	switch {
+	case r.Create != nil:
+		n, most = newSequences(r.Create.Table), maxNewSequences
+	case r.Alter != nil:
+		n, most = newSequences(r.Alter.Table), maxNewSequences
+	case r.Drop != nil && len(r.Drop.Tables) > 1: // a single table can always go
+		n, most = s.ownedSequences(r.Drop.Tables), maxDroppedSequences
+	case r.Truncate != nil && r.Truncate.RestartIdentity:
+		n, most = s.ownedSequences(r.Truncate.Tables), maxRestartedSequences
+	}
+	if n <= most {
+		return nil
+	}
+	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d sequences", n).
+		WithDetail("This one can change %d.", most).WithHint("Use several statements.")
+}
+
+func (s *state) ownedSequences(refs []catalog.TableRef) (n int) {
+	owners := make(map[object.OID]bool, len(refs))
+	for _, ref := range refs {
+		if t := s.tables[ref.ID]; t != nil {
+			owners[t.OID] = true
+		}
+	}
+	for _, d := range s.definitions {
+		if d.Sequence != nil && owners[d.Sequence.Owner.Table] {
+			n++
+		}
+	}
+	return n
 }
