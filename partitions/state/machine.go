@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -235,11 +236,13 @@ func repeatable(body command.Body, outcome any) any {
 	if b, ok := body.(*command.Prepare); ok && b.Evaluated != nil && b.Evaluated.Large {
 		return nil
 	}
-	if departed, ok := outcome.(*command.Departed); ok && len(departed.Members) > 0 {
+	if departed, ok := outcome.(*command.Departed); ok && (len(departed.Members) > 0 || slices.ContainsFunc(departed.Objects, hasLargeRow)) {
 		return nil // the Depart is sent anew, and finds in outgoing markers what has left
 	}
 	return outcome
 }
+
+func hasLargeRow(d command.Departure) bool { return len(d.Row) >= storage.LargeValue }
 
 // remember notes the outcome of a command that was admitted.
 func (x *entry) remember(id object.CommandID, outcome any) {

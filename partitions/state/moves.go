@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/planted"
+	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 	"github.com/ssmr/ssmr/partitions/state/writes"
@@ -59,8 +60,8 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		}
 		answer.Objects[i] = d
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixOutgoing, b.Move, id)
-		x.value = stored.AppendDeparture(x.value[:0], &d)
-		x.batch.Set(x.key, x.value)
+		x.value = stored.AppendDepartureHead(x.value[:0], &d)
+		x.batch.SetParts(x.key, x.value, d.Row)
 	}
 	if !atOnce {
 		x.keepOutgoing(b.Move, answer.Members)
@@ -148,7 +149,10 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 	if err := x.Load(c); err != nil {
 		return stays, err
 	}
-	row := append([]byte(nil), c.Record.Row...)
+	row := c.Record.Row
+	if len(row) < storage.LargeValue { // large ones are never changed; see Batch.SetParts
+		row = append([]byte(nil), row...)
+	}
 	room.take(t, len(row), 0)
 	gone := command.Departure{Gone: true, Row: row, Revision: c.Record.Revision}
 	x.takeOut(c)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -378,5 +379,24 @@ func TestResultsTakePlaces(t *testing.T) {
 	f.do(&command.Settle{})
 	if n := places(); n != 1 {
 		t.Errorf("%d records of results, want 1", n)
+	}
+}
+
+// A large row that has left is kept once, as outgoing: its departure is answered from there again.
+func TestLargeDeparturesAreNotRemembered(t *testing.T) {
+	f, id := newFixture(t, 1), idOf(directoryTable, 7)
+	w := create(directoryTable, 7, 1, 10)
+	w.Targets[0].Row = rowOf(7, 1, strings.Repeat("large", 100<<10))
+	f.write(w)
+	first := f.command(departs(20, 2, id))
+	departed := f.entry(first)[0].(*command.Departed)
+	if repeated, ok := f.entry(first)[0].(*command.Departed); ok && len(repeated.Objects) > 0 {
+		t.Error("the answer was remembered")
+	}
+	f.reopen()
+	for _, d := range []*command.Departed{departed, f.do(departs(20, 2, id)).(*command.Departed)} {
+		if string(d.Objects[0].Row) != string(w.Targets[0].Row) {
+			t.Errorf("a row of %d bytes has left", len(d.Objects[0].Row))
+		}
 	}
 }

@@ -49,14 +49,18 @@ func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
 
 // AppendDeparture encodes an outgoing marker.
 func AppendDeparture(dst []byte, d *command.Departure) []byte {
+	return append(AppendDepartureHead(dst, d), d.Row...)
+}
+
+// AppendDepartureHead is AppendDeparture without the row, which comes behind it.
+func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
 	switch {
 	case d.Locked:
 		return append(dst, outgoingLocked, byte(d.Copy))
 	case d.Copy != command.NotCopied:
 		return append(dst, outgoingCopy, byte(d.Copy))
 	case d.Gone && d.Row != nil:
-		dst = binary.AppendUvarint(append(dst, outgoingRow), uint64(d.Revision))
-		return append(dst, d.Row...)
+		return binary.AppendUvarint(append(dst, outgoingRow), uint64(d.Revision))
 	case d.Gone:
 		return append(dst, outgoingGone)
 	case d.Deferred:
