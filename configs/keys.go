@@ -98,7 +98,7 @@ var keys = []key{
 	{"audit", "off", "where logins, refused ones, and changes of the schema and of roles are logged", "off, log for the server's log, or a path of a file",
 		setAudit, func(c *Config) string { return strconv.Quote(c.Audit) }},
 
-	{"limits.memory", "50%", "memory of the whole process, caches included; clients share what these leave",
+	{"limits.memory", "50%", "memory of the whole process, caches included, which shrink where it is small; clients share what they leave",
 		"a size from 256MiB to 64TiB, or a share from 5% to 90% of what the machine, or the process's cgroup, has",
 		func(c *Config, raw any) error { return setMemory(&c.Limits.Memory, raw) },
 		func(c *Config) string { return formatMemory(c.Limits.Memory) }},

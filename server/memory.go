@@ -16,15 +16,38 @@ func MemoryLimit(cfg *configs.Config) int64 {
 
 // HeapBytes is the part of it that is left for the Go heap.
 func HeapBytes(cfg *configs.Config) int64 {
-	const program = 64 << 20 // its code, and what the allocator of the caches loses
 	limit := MemoryLimit(cfg)
-	return max(limit-storeBytes(cfg)-program, limit/2)
+	return max(heapBeside(fitStorage(cfg), limit), limit/4)
 }
 
-// storeBytes is the part that the stores' caches take.
-func storeBytes(cfg *configs.Config) int64 {
+// heapBeside is what the stores' caches, which are not in the Go heap, leave of a limit.
+func heapBeside(s configs.Storage, limit int64) int64 {
+	const program = 64 << 20                                       // its code, and what the allocator of the caches loses
+	return limit - storeBytes(s) - program - min(limit/16, 64<<20) // the collector's limit is a soft one
+}
+
+// fitStorage returns the sizes of the stores: those of the configuration, halved until they leave the heap half of
+// limits.memory, or a gigabyte.
+func fitStorage(cfg *configs.Config) configs.Storage {
+	const leastCache, leastMemtable = 8 << 20, 4 << 20
+	s, limit := cfg.Storage, MemoryLimit(cfg)
+	for heapBeside(s, limit) < min(limit/2, 1<<30) {
+		switch {
+		case s.MemtableBytes >= 2*leastMemtable && (4*s.MemtableBytes > s.CacheBytes || s.CacheBytes < 2*leastCache):
+			s.MemtableBytes /= 2
+		case s.CacheBytes >= 2*leastCache:
+			s.CacheBytes /= 2
+		default:
+			return s
+		}
+	}
+	return s
+}
+
+// storeBytes is what the stores' caches take.
+func storeBytes(s configs.Storage) int64 {
 	const logCache = 8 << 20
-	return cfg.Storage.CacheBytes + logCache + 4*cfg.Storage.MemtableBytes // two of each store
+	return s.CacheBytes + logCache + 4*s.MemtableBytes // two of each store
 }
 
 // columnBytes is what partitions may keep of the columns of tables that are read whole. Blocks that the cache has no room
@@ -38,8 +61,12 @@ func columnBytes(cfg *configs.Config) int64 {
 // quarter for what is not counted and for garbage; and turns on the processors.
 func (n *Node) newBudget() {
 	limit := MemoryLimit(&n.cfg.Config)
+	if s := fitStorage(&n.cfg.Config); s != n.cfg.Storage {
+		n.log.Warn("storage.cache and storage.memtable are made smaller to fit limits.memory", "cache", s.CacheBytes, "memtable", s.MemtableBytes)
+		n.cfg.Storage = s
+	}
 	const plans = 64 << 20
-	caches := storeBytes(&n.cfg.Config) + n.cfg.Storage.CacheBytes/2 + columnBytes(&n.cfg.Config) + n.cfg.Limits.LocationCacheBytes + plans
+	caches := storeBytes(n.cfg.Storage) + n.cfg.Storage.CacheBytes/2 + columnBytes(&n.cfg.Config) + n.cfg.Limits.LocationCacheBytes + plans
 	bytes := (limit - caches) / 4 * 3
 	if least := limit / 4; bytes < least {
 		bytes = least

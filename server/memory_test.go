@@ -1,0 +1,20 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/configs"
+)
+
+// TestHeapAndCachesFitTheLimit: together they leave room for the program, and caches shrink only where they have to.
+func TestHeapAndCachesFitTheLimit(t *testing.T) {
+	usual := configs.Storage{CacheBytes: 128 << 20, MemtableBytes: 32 << 20}
+	for _, limit := range []int64{256 << 20, 512 << 20, 768 << 20, 1 << 30, 16 << 30} {
+		cfg := &configs.Config{Storage: usual}
+		cfg.Limits.Memory.Bytes = limit
+		s, heap := fitStorage(cfg), HeapBytes(cfg)
+		if heap < limit/2 || heap+storeBytes(s)+64<<20 > limit || (s == usual) != (limit >= 768<<20) {
+			t.Errorf("%d MiB: a heap of %d MiB beside %+v", limit>>20, heap>>20, s)
+		}
+	}
+}
