@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/status"
@@ -310,6 +311,8 @@ type PlaceRequest struct {
 	Shifts map[object.PartitionID]int64
 	// Hint is the session's setting ssmr.hint.
 	Hint string
+	// Memory holds what the policy is told, while it is asked; nil: no bound.
+	Memory *memory.Hold
 }
 
 // Trace hears what commands touch, for simulations of policies.

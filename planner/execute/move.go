@@ -29,7 +29,7 @@ type moveSearch struct {
 	notice string // why the fall-back has chosen
 	// groups are those that were found, where groups are moved.
 	groups map[object.ID]struct{}
-	memory memory.Hold // of groups
+	memory memory.Hold // of groups, of rows that were read by their keys, and of what the policy is told
 	asks   []candidate // waiting for the policy
 	asked  int64       // bytes of these
 }
@@ -195,7 +195,7 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 		if len(objects.IDs) == 0 {
 			return operator.None{}, nil
 		}
-		r := &keyRows{read: read, width: len(p.Project)}
+		r := &keyRows{read: read, width: len(p.Project), held: &s.memory}
 		if err := r.begin(s.e.env.Interrupt, s.e.x, s.e.facts, nil, t, objects.IDs); err != nil {
 			return nil, err
 		}
@@ -272,7 +272,7 @@ func (s *moveSearch) ask(ctx context.Context) error {
 	if len(s.asks) == 0 {
 		return nil
 	}
-	request := PlaceRequest{Table: s.m.Table, Hint: s.e.settings.Hint}
+	request := PlaceRequest{Table: s.m.Table, Hint: s.e.settings.Hint, Memory: &s.memory}
 	for _, c := range s.asks {
 		request.Rows = append(request.Rows, c.values)
 		request.Homes = append(request.Homes, s.snap.Home(s.m.Table, c.id).Partition)

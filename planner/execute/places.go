@@ -119,7 +119,7 @@ func (in *insertion) choose(ctx context.Context, at []int) error {
 	if in.chosen == nil {
 		in.chosen = make([]choice, len(in.items))
 	}
-	request := PlaceRequest{Table: in.table, Hint: in.e.settings.Hint}
+	request := PlaceRequest{Table: in.table, Hint: in.e.settings.Hint, Memory: &in.e.held}
 	var ranks, same []int
 	for _, i := range at {
 		rank := in.items[i].rank

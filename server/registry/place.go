@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,8 @@ type choosing struct {
 	tally   *tally // of the policy; nil where this node does not know it
 	version string
 	near    [][]object.PartitionID // where groups live that the policy wants to know of, for each object
+	held    int64                  // of request.Memory
+	refused error                  // that the objects cannot be told: the statement fails with it
 
 	out    execute.Places
 	wrong  bool   // that an answer was no partition
@@ -61,11 +64,14 @@ func (r *Registry) choose(ctx context.Context, request *execute.PlaceRequest, re
 	c := &choosing{r: r, request: request, view: r.view(request)}
 	n := len(request.Rows)
 	c.out = execute.Places{Partitions: make([]object.PartitionID, n), Reasons: make([]string, n), Policy: request.Table.Placement.Policy}
-	answers, err := c.ask(ctx, replace)
-	if ctx.Err() != nil {
-		return execute.Places{}, context.Cause(ctx)
+	answers, err := c.askInPieces(ctx, replace)
+	if err := cmp.Or(context.Cause(ctx), c.refused); err != nil {
+		return execute.Places{}, err
 	}
 	for i := range n {
+		if i%256 == 255 && ctx.Err() != nil {
+			return execute.Places{}, context.Cause(ctx)
+		}
 		if i >= len(answers) {
 			c.silent = true
 			err := c.without(i, err.Error())
@@ -93,7 +99,9 @@ func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement
 	batch := placement.Batch{Table: &d.table, Partitions: c.view.partitions, Hint: c.request.Hint, DryRun: c.request.DryRun}
 	if d.builtin != nil {
 		c.tally = &c.r.builtin[t.Placement.Policy].tally
-		batch.Objects = describeObjects(c.request, d.reads, nil)
+		if batch.Objects, err = c.describe(ctx, d.reads, nil); err != nil {
+			return nil, err
+		}
 		return c.call(ctx, func(ctx context.Context) ([]placement.Placement, error) {
 			c.version = d.builtin.Version()
 			return askBuiltin(ctx, d.builtin, &batch, replace)
@@ -117,23 +125,27 @@ func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement
 	if a != nil && a.reads != nil {
 		about.Columns, about.To = a.reads, a.by
 		var all []placement.Placement
-		if a.objectwise && !replace && c.request.Current == nil && !c.request.DryRun && c.near == nil {
+		if a.objectwise && !replace && c.request.Current == nil && !c.request.DryRun && c.near == nil && len(c.request.Hint) < maxKey {
 			all, err = c.askOnce(ctx, p, &about)
 		} else {
-			all, err = c.askProgram(ctx, p, &about, c.withNear(describeObjects(c.request, a.reads, nil)))
+			all, err = c.askProgram(ctx, p, &about, nil)
 		}
 		if !errors.Is(err, host.ErrAnother) { // which may read other columns
 			return all, err
 		}
 		about.Columns, about.To = nil, 0
 	}
-	return c.askProgram(ctx, p, &about, c.withNear(describeObjects(c.request, nil, nil)))
+	return c.askProgram(ctx, p, &about, nil)
 }
 
-// askProgram asks a program about objects, in as many questions as it takes.
-func (c *choosing) askProgram(ctx context.Context, p *program, about *question, objects []placement.Object) ([]placement.Placement, error) {
+// askProgram asks a program about the objects at some indexes (nil: all), in as many questions as it takes.
+func (c *choosing) askProgram(ctx context.Context, p *program, about *question, at []int) ([]placement.Placement, error) {
+	objects, err := c.describe(ctx, about.Columns, at)
+	if err != nil {
+		return nil, err
+	}
 	var all []placement.Placement
-	for _, part := range parts(objects) {
+	for _, part := range parts(c.withNear(objects)) {
 		batch := *about.Batch
 		batch.Objects = part
 		answers, err := c.call(ctx, func(ctx context.Context) ([]placement.Placement, error) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/plugins/host"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -97,7 +98,11 @@ func keysOf(r *execute.PlaceRequest, columns []int) *keys {
 				k.text = binary.AppendUvarint(k.text, 0)
 				continue
 			}
-			text = datum.AppendText(text[:0], row[c], r.Table.Columns[c].Type, format)
+			if typ := r.Table.Columns[c].Type; expr.TextSize(row[c], typ) > 8*maxKey {
+				text = append(text[:0], make([]byte, maxKey)...) // whatever it is, it is not remembered
+			} else {
+				text = datum.AppendText(text[:0], row[c], typ, format)
+			}
 			k.text = binary.AppendUvarint(k.text, uint64(len(text))+1)
 			k.text = append(k.text, text...)
 		}
@@ -117,7 +122,7 @@ func (c *choosing) askOnce(ctx context.Context, p *program, about *question) ([]
 	if len(missing) == 0 {
 		return all, nil
 	}
-	answers, err := c.askProgram(ctx, p, about, describeObjects(c.request, about.Columns, missing))
+	answers, err := c.askProgram(ctx, p, about, missing)
 	for n, a := range answers {
 		all[missing[n]] = a
 	}
