@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
@@ -69,7 +70,7 @@ func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.T
 		}
 		var err error
 		if code == 0 {
-			params[i], err = datum.ParseText(string(b), types[i], format)
+			params[i], err = parseText(ctx, b, types[i], format)
 		} else {
 			params[i], err = datum.ParseBinary(b, types[i], format)
 		}
@@ -183,4 +184,16 @@ func (c *conn) sync(ctx context.Context, failed bool) {
 		c.report(err)
 	}
 	c.ready()
+}
+
+// parseText is datum.ParseText of a parameter. A long one is copied aside: the memory of its message is not used again.
+func parseText(ctx context.Context, b []byte, t datum.Type, f *datum.Format) (datum.Datum, error) {
+	if len(b) < turns.LargeBytes {
+		return datum.ParseText(string(b), t, f)
+	}
+	s, err := turns.Aside(ctx, func() (string, error) { return string(b), nil })
+	if err != nil {
+		return datum.Null, context.Cause(ctx)
+	}
+	return datum.ParseText(s, t, f)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"io"
-	"slices"
 
 	"github.com/jackc/pgproto3/v2"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 const (
@@ -157,7 +157,10 @@ func (w *writer) makeRoom(ctx context.Context, values []datum.Datum, meter datum
 	if err := w.memory.Set(ctx, int64(len(w.buf))+size); err != nil {
 		return err
 	}
-	w.buf = slices.Grow(w.buf, int(size))
+	var err error
+	if w.buf, err = turns.Grow(ctx, w.buf, int(size)); err != nil {
+		return context.Cause(ctx)
+	}
 	return nil
 }
 

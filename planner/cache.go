@@ -65,6 +65,9 @@ func newPlanCache(plans, bytes int) *planCache {
 // get returns a plan that is valid for the snapshot, or nil. One that is not is
 // forgotten.
 func (c *planCache) get(key planKey, snap *catalog.Snapshot) *plan.Plan {
+	if len(key.text) > c.maxText { // it would take long to hash
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p, _ := c.plans.get(key)

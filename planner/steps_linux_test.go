@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/memory"
 )
@@ -139,13 +140,15 @@ type encoder struct {
 	columns []session.Column
 	format  func() *datum.Format
 	f       *datum.Format
+	stop    turns.Stopper
 }
 
 func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.format(); return nil }
 
 func (e *encoder) Row(values []datum.Datum) error {
 	for i, v := range values {
-		text := datum.AppendTextLong(make([]byte, 0, v.LeastBytes()), v, e.columns[i].Type, e.f, e.f.Meter)
+		room, _ := turns.Grow(e.stop, []byte{}, int(v.LeastBytes()))
+		text := datum.AppendTextLong(room, v, e.columns[i].Type, e.f, e.f.Meter)
 		if err := datum.Spent(e.f.Meter, len(text)); err != nil {
 			return err
 		}
@@ -204,7 +207,7 @@ func (l largeStatement) run(b *testing.B) (*stopwatch, error) {
 }
 
 func (l largeStatement) send(w *stopwatch, s session.Session) error {
-	sink := &encoder{format: s.Format}
+	sink := &encoder{format: s.Format, stop: w}
 	if l.param == "" {
 		texts, err := s.Split(w, l.sql)
 		for i := 0; err == nil && i < len(texts); i++ {
@@ -231,7 +234,7 @@ func (l largeStatement) send(w *stopwatch, s session.Session) error {
 }
 
 // BenchmarkLongestStep reports for how long a large statement does not look whether it is to end: the least of all
-// runs, since a busy machine only adds to it. It gives the figures of "Steps that are not interrupted" in
+// runs, since a busy machine only adds to it. It is the witness of "How soon a statement ends" in
 // docs/guarantees.md, with -benchtime 3x; -v tells where the step is.
 func BenchmarkLongestStep(b *testing.B) {
 	for _, l := range largeStatements {
@@ -276,14 +279,17 @@ var largeStatements = []largeStatement{
 	{"names", "TRUNCATE «30000|t|,»", ""},
 	{"generated", "CREATE TABLE g (n int, g int GENERATED ALWAYS AS (greatest(«200000|n|,»)) STORED)", ""},
 	{"serials", "CREATE TABLE g («1500|c# serial|,»)", ""},
-
-	// These take about 10 ms, or more.
 	{"tokens", "SELECT 1 FROM t WHERE n IN («990000|#|,»)", ""},
 	{"keys-most", "SELECT 1 FROM t WHERE id = ANY ($1)", "{«1040000|#|,»}"},
+	{"array-most", "SELECT cardinality($1::text[])", "{«1398000|a|,»}"},
 	{"array-8M", "SELECT cardinality($1::int[])", "{«8000000|1|,»}"},
+	{"array-agg", "SELECT array_agg(g::text) FROM generate_series(1, 1000000) g", ""},
 	{"literal-64MB", "SELECT '«7900000|äöüß|»'", ""},
 	{"array-encoded", "INSERT INTO t (id, a) VALUES (1, $1)", "{«1000000|#|,»}"},
 	{"array-decoded", "INSERT INTO t (id, a) VALUES (1, array_fill(1000, '{1000000}')); COMMIT; SELECT a FROM t", ""},
 	{"numeric-float", "SELECT $1::numeric::float8", "«13000|1234567890|»"},
+	{"numeric-sqrt", "SELECT sqrt($1::numeric) > 0", "«13000|1234567890|»"},
+	{"reads", "BEGIN; SELECT 1 FROM t WHERE id IN («400000|#|,»); SELECT 1 FROM t WHERE id IN («9|#|,»); SELECT 1 FROM t", ""},
+	{"writes", "BEGIN; INSERT INTO t SELECT g * 7919 % 100003 FROM generate_series(1, 100000) g ON CONFLICT DO NOTHING; SELECT count(*) FROM t", ""},
 	{"unlock", "BEGIN; SELECT 1 FROM t WHERE id IN («100000|#|,») FOR UPDATE", ""},
 }

@@ -40,6 +40,16 @@ func (l *lexer) look(offset int) bool {
 	return true
 }
 
+// index is strings.IndexByte from an offset on.
+func (l *lexer) index(offset int, c byte) int {
+	for at := offset; l.has(at); at = l.limit {
+		if i := strings.IndexByte(l.src[at:l.limit], c); i >= 0 {
+			return at + i - offset
+		}
+	}
+	return -1
+}
+
 // lineEnd is the offset of the next line break, or of the end.
 func (l *lexer) lineEnd(offset int) int {
 	for l.has(offset) && l.src[offset] != '\n' && l.src[offset] != '\r' {
@@ -105,15 +115,12 @@ func checkText(ctx context.Context, src string) error {
 	if len(src) > MaxText {
 		return errTooLong("bytes", MaxText)
 	}
-	if strings.IndexByte(src, 0) >= 0 {
-		return pgerror.New(pgerror.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8": 0x00`)
-	}
 	for src != "" {
 		n := min(len(src), 16*lookBytes)
 		for end := n + utf8.UTFMax; n < min(len(src), end) && !utf8.RuneStart(src[n]); {
 			n++
 		}
-		if !utf8.ValidString(src[:n]) {
+		if !utf8.ValidString(src[:n]) || strings.IndexByte(src[:n], 0) >= 0 {
 			return invalidBytes([]byte(src[:n]))
 		}
 		if src = src[n:]; src != "" && ctx.Err() != nil {

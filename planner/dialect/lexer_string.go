@@ -14,7 +14,7 @@ import (
 func (l *lexer) quoted(quote byte, start int, unterminated string) (string, error) {
 	var before strings.Builder // up to the last doubled quote
 	for i := l.pos + 1; l.has(i); {
-		n := strings.IndexByte(l.src[i:], quote)
+		n := l.index(i, quote)
 		if n < 0 {
 			break
 		}

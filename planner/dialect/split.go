@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Split cuts a query string into its statements at the semicolons that separate
@@ -17,11 +18,11 @@ func Split(ctx context.Context, query string) ([]session.Text, error) {
 	if err := checkText(ctx, query); err != nil {
 		return nil, err
 	}
-	if strings.IndexByte(query, ';') < 0 {
+	l := newLexer(ctx, query)
+	if search := l; search.index(0, ';') < 0 && search.pace.err == nil {
 		return splitOne(ctx, query)
 	}
 	var texts []session.Text
-	l := newLexer(ctx, query)
 	first, last := token{}, token{}
 	words := 0
 	for {
@@ -127,11 +128,10 @@ func (l *lexer) keep(toks []token, t token) []token {
 		return append(toks, t)
 	}
 	all := float64(len(toks)) * float64(len(l.src)) / float64(max(l.pos, 1)) // if the rest is like what was read
-	grown := make([]token, 0, min(int(all*1.05), 4*len(toks))+16)
-	for piece := range slices.Chunk(toks, lookBytes) {
-		if grown = append(grown, piece...); len(piece) == lookBytes && l.pace.look() != nil {
-			return toks
-		}
+	grown, err := turns.Grow(l.pace.ctx, toks, max(0, min(int(all*1.05), 4*len(toks))-len(toks))+16)
+	if err != nil {
+		_ = l.pace.look()
+		return toks
 	}
 	return append(grown, t)
 }

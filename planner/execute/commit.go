@@ -56,6 +56,7 @@ func (t *Transaction) awaitingLocks(ctx context.Context, commit func(context.Con
 }
 
 func (t *Transaction) commit(ctx context.Context) error {
+	t.locks.awaitUnlocked()
 	objects := t.print.Objects()
 	if t.opts.ReadCommitted {
 		objects = t.print.Written()

@@ -68,8 +68,7 @@ func (w *writing) compute(ctx context.Context) error {
 			if err := w.adopt(ctx, groups, answers); err != nil {
 				return err
 			}
-			w.giveBack(locked)
-			return nil
+			return w.giveBack(ctx, locked)
 		}
 		w.restart()
 		w.evaluation.held.Release()
@@ -92,12 +91,11 @@ func (w *writing) endSearches(ctx context.Context, groups []group) error {
 
 // giveBack gives up what an UPDATE or DELETE has locked, since there were so many locks, and then
 // left alone: the rest of its WHERE has not accepted it.
-func (w *writing) giveBack(since int) {
-	alone := func(id object.ID) bool { _, own := w.tx.print.Own(id); return !own }
-	if w.cmd.Kind == command.Create || w.tx.single || !slices.ContainsFunc(w.tx.locks.order[since:], alone) {
-		return
+func (w *writing) giveBack(ctx context.Context, since int) error {
+	if w.cmd.Kind == command.Create || w.tx.single {
+		return nil
 	}
-	w.tx.unlockBut(since, func(id object.ID) bool { return !alone(id) })
+	return w.tx.unlockBut(ctx, since, func(id object.ID) bool { _, own := w.tx.print.Own(id); return own })
 }
 
 // evaluateOnce is one round.
@@ -264,19 +262,15 @@ func (w *writing) request(ctx context.Context, g group) (*command.Evaluate, erro
 		return nil, err
 	}
 	e := &command.Evaluate{Write: cmd}
-	switch {
-	case w.cmd.Home:
-		e.View = w.tx.homeView(g.part, w.table, w.spans)
-		return e, nil
-	case w.spans != nil:
-		e.View = w.tx.rangeView(g.part, w.tx.print.Overlay(w.table.ID, w.spans, g.part), true)
-		return e, nil
+	if w.cmd.Home || w.spans != nil {
+		e.View, err = w.tx.rangeView(ctx, g.part, w.table, w.spans, w.cmd.Home, true)
+		return e, err
 	}
 	for i := range cmd.Targets {
 		cmd.Targets[i].Unsure = false // it tells which are absent; nothing takes effect
 	}
-	e.View = w.tx.viewOf(g, cmd.Targets)
-	return e, nil
+	e.View, err = w.tx.viewOf(ctx, g, cmd.Targets)
+	return e, err
 }
 
 // evaluate asks one partition; for key ranges as often as it takes to come through
@@ -323,7 +317,7 @@ func (w *writing) hold(ctx context.Context, got *command.Evaluation) error {
 // adopt keeps what the statement does, after everything that was read before was found
 // to be unchanged. One that fails has read as well: its client is told why.
 func (w *writing) adopt(ctx context.Context, groups []group, answers []computed) error {
-	items := make(map[object.ID]*item, len(w.items))
+	items := make(map[object.ID]*item, min(len(w.items), maxPresized))
 	for i := range w.items {
 		if err := look(ctx, i); err != nil {
 			return err

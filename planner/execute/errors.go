@@ -129,6 +129,9 @@ func look(ctx context.Context, step int) error {
 	return nil
 }
 
+// maxPresized bounds the room that a map is made with. A map grows in small steps, but is made in one.
+const maxPresized = 1 << 14
+
 // unasked is the error of a call to the oracle that gave no answer; nothing took
 // effect by it.
 func (x *Executor) unasked(ctx context.Context, err error) error {

@@ -95,7 +95,10 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	}
 	r.f.prefix(s.part)
 	if r.tx != nil {
-		s.read.View = r.tx.homeView(s.part, r.table, s.read.Spans)
+		var err error
+		if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, true, true); err != nil {
+			return err
+		}
 		r.reads = r.tx.print.Reads()
 	}
 	chunk, err := r.chunk(ctx, s)
@@ -112,12 +115,6 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	}
 	r.reads = r.tx.print.Reads()
 	return r.tx.finishRead(ctx, r.f, nil, []object.PartitionID{s.part})
-}
-
-// homeView is scanView for the home of all objects in spans: it shows what the transaction has written of them,
-// wherever they were believed to live then.
-func (t *Transaction) homeView(p object.PartitionID, table *catalog.Table, spans []command.Span) command.View {
-	return t.rangeView(p, t.print.Overlay(table.ID, spans, 0), true)
 }
 
 // leftHome takes a refusal of what was asked as the home of all objects in the spans: all partitions are asked next.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -70,7 +71,9 @@ type job struct {
 func (j *job) begin(stop expr.Interrupter, x *Executor, f *facts, tx *Transaction, t *catalog.Table, ids []object.ID) error {
 	j.x, j.f, j.tx, j.table, j.snap = x, f, tx, t, x.deps.Catalog.Catalog()
 	j.wait = waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
-	j.makeItems(len(ids))
+	if err := j.makeItems(stop, len(ids)); err != nil {
+		return err
+	}
 	for i, id := range ids {
 		if i%256 == 255 && stop != nil && stop.Err() != nil {
 			return stop.Err()
@@ -86,12 +89,12 @@ func (j *job) begin(stop expr.Interrupter, x *Executor, f *facts, tx *Transactio
 	return nil
 }
 
-func (j *job) makeItems(n int) {
-	if n == 1 {
-		j.items = j.one[:1]
-	} else {
-		j.items = make([]item, n)
+func (j *job) makeItems(stop expr.Interrupter, n int) error {
+	items, err := turns.Grow(stop, j.one[:0], n)
+	if err == nil {
+		j.items = items[:n]
 	}
+	return err
 }
 
 // restart has all items asked for again, but those that live nowhere.

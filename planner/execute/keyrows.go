@@ -58,7 +58,7 @@ func (r *keyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		a := &r.answers[0]
 		if a.at < len(a.chunk.Rows) {
 			var err error
-			r.row, err = decodeRow(a.chunk.Rows[a.at], r.row, r.width, r.inPlace)
+			r.row, err = decodeRow(ctx, a.chunk.Rows[a.at], r.row, r.width, r.inPlace)
 			a.at++
 			return r.row, err == nil, err
 		}
@@ -182,7 +182,9 @@ func (r *keyRows) send(ctx context.Context) error {
 		r.read.Targets = r.targets(room, r.groups[0])
 		a := answer{group: r.groups[0]}
 		if r.tx != nil {
-			r.read.View = r.tx.viewOf(a.group, r.read.Targets)
+			if r.read.View, a.err = r.tx.viewOf(ctx, a.group, r.read.Targets); a.err != nil {
+				return a.err
+			}
 		}
 		if r.lock != nil {
 			return r.sendLocking(ctx, a)
@@ -228,7 +230,6 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 	}
 	var wait sync.WaitGroup
 	slots := make(chan struct{}, r.x.cfg.Parallelism)
-	room := make([]command.Target, 0, len(r.items))
 	come := arrivals{held: r.held}
 	defer come.release() // hold takes it again where the answers are final
 	for i, g := range r.groups {
@@ -236,12 +237,13 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 			break
 		}
 		read := r.read
-		begin := len(room)
-		room = r.targets(room, g)
-		read.Targets = room[begin:len(room):len(room)]
+		read.Targets = r.targets(make([]command.Target, 0, len(g.at)), g)
 		read.Context.Seed = seedFor(read.Context.Seed, g.part)
 		if r.tx != nil {
-			read.View = r.tx.viewOf(g, read.Targets)
+			var ended error
+			if read.View, ended = r.tx.viewOf(ctx, g, read.Targets); ended != nil {
+				break
+			}
 		}
 		slots <- struct{}{}
 		wait.Add(1)

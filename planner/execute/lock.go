@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -36,6 +37,8 @@ type rowLocks struct {
 	// (FOR UPDATE): then it is told where they are lost.
 	grants map[object.PartitionID]command.LockGrant
 	relies bool
+	// unlocking is closed when the locks are gone that an ended statement has not waited for; nil: there are none.
+	unlocking chan struct{}
 }
 
 type heldLock struct {
@@ -46,31 +49,36 @@ type heldLock struct {
 // unlockSince gives up what was locked since the newest of so many savepoints.
 func (t *Transaction) unlockSince(savepoints int) {
 	t.locks.savepoints, t.locks.forNext = t.locks.savepoints[:savepoints], 0
-	t.unlockBut(t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
+	_ = t.unlockBut(context.Background(), t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 
 // keepLocks has what is locked stay so where the newest savepoint is gone back to.
 func (t *Transaction) keepLocks() { t.locks.savepoints[len(t.locks.savepoints)-1] = len(t.locks.order) }
 
-// unlockBut gives up what was locked since there were so many locks, but for what keep names.
-func (t *Transaction) unlockBut(since int, keep func(object.ID) bool) {
+// unlockBut gives up what was locked since there were so many locks, but for what keep names. Where ctx ends it fails,
+// and what it has not come to stays locked.
+func (t *Transaction) unlockBut(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	l := &t.locks
-	byPartition := make(map[object.PartitionID][]object.ID)
-	kept := l.order[:since]
-	for _, id := range l.order[since:] {
-		if keep(id) {
+	var byPartition map[object.PartitionID][]object.ID
+	kept, rest := l.order[:since], l.order[since:]
+	for i := 0; len(rest) > 0 && err == nil; i, rest = i+1, rest[1:] {
+		if id := rest[0]; keep(id) {
 			kept = append(kept, id)
 		} else if held, ok := l.objects[id]; ok {
+			if byPartition == nil {
+				byPartition = make(map[object.PartitionID][]object.ID)
+			}
 			byPartition[held.in] = append(byPartition[held.in], id)
 			delete(l.objects, id)
 		}
+		err = look(ctx, i)
 	}
-	l.order = kept
-	t.unlockIn(byPartition)
+	l.order = append(kept, rest...)
+	return cmp.Or(t.unlockIn(ctx, byPartition), err)
 }
 
 // unlockKept gives up locks that a statement has kept from its last start. They stay in the order, whose places others remember.
-func (t *Transaction) unlockKept(ids map[object.ID]bool) {
+func (t *Transaction) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
 	l := &t.locks
 	byPartition := make(map[object.PartitionID][]object.ID)
 	for id := range ids {
@@ -80,14 +88,40 @@ func (t *Transaction) unlockKept(ids map[object.ID]bool) {
 		}
 	}
 	l.kept = nil
-	t.unlockIn(byPartition)
+	return t.unlockIn(ctx, byPartition)
 }
 
-func (t *Transaction) unlockIn(byPartition map[object.PartitionID][]object.ID) {
-	l := &t.locks
+// unlockIn has partitions give up locks. For many it waits only until ctx ends: then that goes on behind the statement.
+func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.PartitionID][]object.ID) error {
+	if len(byPartition) == 0 {
+		return nil
+	}
+	l, owner, count := &t.locks, t.owner(), 0
 	for p, ids := range byPartition {
-		t.x.deps.Partitions.UnlockObjects(p, l.owner, ids)
+		count += len(ids)
 		l.dropGrant(l.grants[p])
+	}
+	unlock := func() {
+		for p, ids := range byPartition {
+			t.x.deps.Partitions.UnlockObjects(p, owner, ids)
+		}
+	}
+	if count <= maxLockTargets {
+		unlock()
+		return nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer t.x.caught(new(error))
+		unlock()
+	}()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		l.unlocking = done
+		return context.Cause(ctx)
 	}
 }
 
@@ -124,8 +158,17 @@ func (t *Transaction) lockRequest(mode command.RowLock, wait command.LockWait) *
 	return &command.LockRequest{Owner: t.owner(), Mode: mode, Wait: wait}
 }
 
+// awaitUnlocked waits until the locks are gone that were given up: they may be asked for again.
+func (l *rowLocks) awaitUnlocked() {
+	if l.unlocking != nil {
+		<-l.unlocking
+		l.unlocking = nil
+	}
+}
+
 // owner is who has the transaction's locks.
 func (t *Transaction) owner() object.TransactionID {
+	t.locks.awaitUnlocked()
 	if t.locks.owner.IsZero() {
 		t.locks.owner = t.x.deps.Partitions.NewTransaction()
 		t.locks.objects = make(map[object.ID]heldLock)
@@ -298,15 +341,21 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 			ids, most = ids[len(tried):], 2*most
 			continue
 		}
-		others := idSet(skipped)
+		others, err := idSet(ctx, skipped)
+		if err != nil {
+			return err
+		}
 		first := slices.IndexFunc(tried, func(id object.ID) bool { return others[id] })
-		before := idSet(tried[:first])
-		t.unlockBut(since, func(id object.ID) bool { return before[id] })
+		if err := t.unlockOthers(ctx, since, tried[:first]); err != nil {
+			return err
+		}
 		if kept != nil { // the rows may be others than at the last start
 			for _, id := range all[:len(all)-len(ids)+first] {
 				delete(kept, id)
 			}
-			t.unlockKept(kept)
+			if err := t.unlockKept(ctx, kept); err != nil {
+				return err
+			}
 			kept = nil
 		}
 		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], mode, command.LockWaits); err != nil {
@@ -317,12 +366,24 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 	return nil
 }
 
-func idSet(ids []object.ID) map[object.ID]bool {
-	set := make(map[object.ID]bool, len(ids))
-	for _, id := range ids {
+// unlockOthers is unlockBut that keeps a list of objects.
+func (t *Transaction) unlockOthers(ctx context.Context, since int, ids []object.ID) error {
+	keep, err := idSet(ctx, ids)
+	if err != nil {
+		return err
+	}
+	return t.unlockBut(ctx, since, func(id object.ID) bool { return keep[id] })
+}
+
+func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
+	set := make(map[object.ID]bool, min(len(ids), maxPresized))
+	for i, id := range ids {
+		if err := look(ctx, i); err != nil {
+			return nil, err
+		}
 		set[id] = true
 	}
-	return set
+	return set, nil
 }
 
 // lockIDs locks objects where they live, as far as the node knows.

@@ -31,7 +31,10 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	t, mark := e.tx, e.tx.print.Mark()
 	since, again := len(t.locks.order)-t.locks.fromLast, false
 	if t.locks.fromLast > 0 {
-		t.locks.kept = idSet(t.locks.order[since:])
+		var err error
+		if t.locks.kept, err = idSet(ctx, t.locks.order[since:]); err != nil {
+			return err
+		}
 		defer func() { t.locks.kept = nil }()
 	}
 	err := t.wholly(func() error {
@@ -48,7 +51,9 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 		return err
 	}
 	if e.wantsOthers || e.settings.Restarts+1 >= maxOptimistic { // with these locks it could wait in a circle
-		t.unlockBut(since, func(object.ID) bool { return false })
+		if err := t.unlockOthers(ctx, since, nil); err != nil {
+			return err
+		}
 	}
 	t.locks.forNext = len(t.locks.order) - since
 	t.failed, t.conflicted = nil, false
@@ -201,15 +206,17 @@ func (r *rowLocker) take(ctx context.Context) error {
 		return nil
 	}
 	returned := make(map[object.ID]bool)
-	for _, row := range r.batch {
+	for i, row := range r.batch {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
 		for _, id := range row.ids {
 			returned[id] = true
 		}
 	}
 	keep := func(id object.ID) bool { return returned[id] }
-	tx.unlockBut(locked, keep)
 	tx.print.ForgetObjects(read, keep)
-	return nil
+	return tx.unlockBut(ctx, locked, keep)
 }
 
 // takeOf locks the objects of one table, and reads them again. It leaves out the rows of those that SKIP LOCKED does not get, and

@@ -107,7 +107,9 @@ func (r *lockingRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := r.fill(ctx); err != nil {
 			return nil, false, err
 		}
-		r.giveBack(locked)
+		if err := r.giveBack(ctx, locked); err != nil {
+			return nil, false, err
+		}
 		r.turn = r.tx.print.Turn()
 	}
 	for {
@@ -122,12 +124,11 @@ func (r *lockingRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 }
 
 // giveBack gives up what was locked since there were so many locks, and is not returned.
-func (r *lockingRows) giveBack(since int) {
+func (r *lockingRows) giveBack(ctx context.Context, since int) error {
 	if r.e.tx == nil || slices.Equal(r.tx.locks.order[since:], r.ids) {
-		return
+		return nil
 	}
-	returned := idSet(r.ids)
-	r.tx.unlockBut(since, func(id object.ID) bool { return returned[id] })
+	return r.tx.unlockOthers(ctx, since, r.ids)
 }
 
 func (r *lockingRows) Close() {
@@ -230,7 +231,10 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		if err != nil {
 			return nil, err
 		}
-		others := idSet(skipped)
+		others, err := idSet(ctx, skipped)
+		if err != nil {
+			return nil, err
+		}
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
 	} else if len(ids)+len(tx.locks.kept) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
@@ -248,7 +252,7 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		return nil, err
 	}
 	defer k.Close()
-	found := make(map[object.ID][]datum.Datum, len(ids))
+	found := make(map[object.ID][]datum.Datum, min(len(ids), maxPresized))
 	for {
 		row, ok, err := k.Next(ctx)
 		if !ok {

@@ -57,7 +57,9 @@ func (t *Transaction) propose(ctx context.Context, f *facts, objects []*footprin
 		if err := b.begin(ctx, t.x, f, nil, t.print.Table(b.objects[0].ID.Table()), nil); err != nil {
 			return nil, err
 		}
-		b.makeItems(len(b.objects))
+		if err := b.makeItems(ctx, len(b.objects)); err != nil {
+			return nil, err
+		}
 		for i, o := range b.objects {
 			if err := look(ctx, i); err != nil {
 				return nil, err

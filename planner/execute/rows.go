@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
@@ -14,12 +15,12 @@ type encodedRows struct {
 	row   []datum.Datum
 }
 
-func (r *encodedRows) Next(context.Context) ([]datum.Datum, bool, error) {
+func (r *encodedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if len(r.rows) == 0 {
 		return nil, false, nil
 	}
 	var err error
-	r.row, err = decodeRow(r.rows[0], r.row, r.width, false)
+	r.row, err = decodeRow(ctx, r.rows[0], r.row, r.width, false)
 	r.rows = r.rows[1:]
 	return r.row, err == nil, err
 }
@@ -28,12 +29,34 @@ func (r *encodedRows) Close() { r.rows = nil }
 
 // decodeRow decodes a row that a partition sent into the room of the last one. In place, its texts are part of what
 // was sent.
-func decodeRow(b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
+func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
 	decode := datum.DecodeTuple
 	if inPlace {
 		decode = datum.DecodeTupleInPlace
 	}
+	if datum.HasLongArray(b) {
+		return decodeAside(ctx, b, width)
+	}
 	row, err := decode(b, room[:0])
+	return checkDecoded(row, err, width)
+}
+
+// decodeAside is decodeRow by turns.Aside. It also finds the sizes of the arrays.
+func decodeAside(ctx context.Context, b []byte, width int) ([]datum.Datum, error) {
+	row, err := turns.Aside(ctx, func() ([]datum.Datum, error) {
+		row, err := datum.DecodeTuple(b, nil)
+		for _, v := range row {
+			_ = v.Measure(nil)
+		}
+		return checkDecoded(row, err, width)
+	})
+	if err != nil {
+		return nil, interrupted(ctx, err)
+	}
+	return row, nil
+}
+
+func checkDecoded(row []datum.Datum, err error, width int) ([]datum.Datum, error) {
 	if err != nil {
 		return row, internalError("a partition's row: %w", err)
 	}

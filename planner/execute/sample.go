@@ -109,7 +109,7 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 				return 0, err
 			}
 			for _, b := range chunk.Rows {
-				row, err := decodeRow(b, nil, 1, false)
+				row, err := decodeRow(ctx, b, nil, 1, false)
 				if err != nil {
 					return 0, err
 				}
@@ -169,7 +169,7 @@ func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.S
 	}
 	for _, b := range chunk.Rows {
 		s.bytes += len(b)
-		row, err := decodeRow(b, nil, len(s.table.Columns), false)
+		row, err := decodeRow(ctx, b, nil, len(s.table.Columns), false)
 		if err != nil {
 			return nil, false, err
 		}

@@ -142,7 +142,10 @@ func (r *scanRows) begin(ctx context.Context) error {
 			s.arrived = make(chan fetched, 1)
 		}
 		if r.tx != nil {
-			s.read.View = r.tx.scanView(s.part, r.table, s.read.Spans)
+			var err error
+			if s.read.View, err = r.tx.rangeView(ctx, s.part, r.table, s.read.Spans, false, false); err != nil {
+				return err
+			}
 		}
 	}
 	if len(r.streams) == 1 { // fetched when it is wanted
@@ -507,7 +510,7 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if ok, err := r.advance(ctx, r.now); !ok {
 			return nil, false, err
 		}
-		return r.take()
+		return r.take(ctx)
 	case r.order != nil:
 		if r.merged == nil {
 			inputs := make([]operator.Rows, len(r.streams))
@@ -527,13 +530,13 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 	}
-	return r.take()
+	return r.take(ctx)
 }
 
 // take decodes the next row of the stream whose turn it is.
-func (r *scanRows) take() ([]datum.Datum, bool, error) {
+func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 	var err error
-	r.row, err = decodeRow(r.now.chunk.Rows[r.now.at], r.row, r.width, r.inPlace)
+	r.row, err = decodeRow(ctx, r.now.chunk.Rows[r.now.at], r.row, r.width, r.inPlace)
 	r.now.at++
 	return r.row, err == nil, err
 }
@@ -552,7 +555,7 @@ func (r *streamRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, err
 	}
 	var err error
-	r.row, err = decodeRow(s.chunk.Rows[s.at], r.row, r.scan.width, r.scan.inPlace)
+	r.row, err = decodeRow(ctx, s.chunk.Rows[s.at], r.row, r.scan.width, r.scan.inPlace)
 	s.at++
 	return r.row, err == nil, err
 }

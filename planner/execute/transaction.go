@@ -300,31 +300,31 @@ func (t *Transaction) full() error {
 
 // viewOf is what a read of a group's objects sees, and checks. The groups of a partition are read from one snapshot, so
 // the last one checks for all.
-func (t *Transaction) viewOf(g group, targets []command.Target) command.View {
-	v := command.View{Overlay: t.print.OverlayOf(targets), Track: !t.opts.ReadCommitted}
+func (t *Transaction) viewOf(ctx context.Context, g group, targets []command.Target) (v command.View, err error) {
+	v = command.View{Overlay: t.print.OverlayOf(targets), Track: !t.opts.ReadCommitted}
 	switch {
 	case !v.Track:
 	case g.more:
 		t.print.Due(g.part, targets)
 	default:
-		v.Checks, v.Since = t.print.ViewOf(g.part, targets)
+		v.Checks, v.Since, err = t.print.ViewOf(ctx, g.part, targets)
 	}
-	return v
+	return v, err
 }
 
-// scanView is what a read of key ranges in a partition sees, and checks.
-func (t *Transaction) scanView(p object.PartitionID, table *catalog.Table, spans []command.Span) command.View {
-	return t.rangeView(p, t.print.Overlay(table.ID, spans, p), false)
-}
-
-// rangeView is scanView with another overlay. objects says that noteRead is called for those in the ranges.
-func (t *Transaction) rangeView(p object.PartitionID, overlay []command.Overlaid, objects bool) command.View {
-	v := command.View{Overlay: overlay}
-	if !t.opts.ReadCommitted {
+// rangeView is what a read of key ranges in a partition sees, and checks. In the home of all objects in spans it shows
+// what the transaction has written of them, wherever they were believed to live then. objects says that noteRead is called for
+// those in the ranges.
+func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.View, err error) {
+	shownIn := p
+	if home {
+		shownIn = 0
+	}
+	if v.Overlay, err = t.print.Overlay(ctx, table.ID, spans, shownIn); err == nil && !t.opts.ReadCommitted {
 		v.Track = true
-		v.Checks, v.Since = t.print.RangeView(p, objects)
+		v.Checks, v.Since, err = t.print.RangeView(ctx, p, objects)
 	}
-	return v
+	return v, err
 }
 
 // told takes what a partition's answer to a View says of what was read there before.

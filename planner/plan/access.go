@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Access says which objects of a table a statement may mean, from its
@@ -271,7 +272,9 @@ func (r *resolver) alternative(a *Alternative) error {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "the statement names more than %d keys", MaxObjects)
 	}
 	if len(a.Prefix) == len(r.table.PrimaryKey) {
-		r.ids = slices.Grow(r.ids, len(prefixes))
+		if r.ids, err = turns.Grow(r.env.Interrupt, r.ids, len(prefixes)); err != nil {
+			return err
+		}
 		for _, p := range prefixes {
 			if err := r.env.Spend(keyWork); err != nil {
 				return err
@@ -355,7 +358,10 @@ const keyWork = 64
 
 // extend appends each value to each prefix.
 func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
-	out := make([][]byte, 0, len(prefixes)*len(values))
+	out, err := turns.Grow[[]byte](r.env.Interrupt, nil, len(prefixes)*len(values))
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range prefixes {
 		for _, v := range values {
 			if err := r.count(len(p) + len(v)); err != nil {
@@ -371,12 +377,15 @@ func (r *resolver) extend(prefixes, values [][]byte) ([][]byte, error) {
 // have are left out.
 func (r *resolver) keys(v *KeyValues, t datum.Type) ([][]byte, error) {
 	out := make([][]byte, 0, len(v.Exprs))
+	var ended error
 	err := r.each(v, t, func(key []byte, ok bool) {
-		if ok {
-			out = append(out, key)
+		if ok && ended == nil {
+			if out, ended = turns.Grow(r.env.Interrupt, out, 1); ended == nil {
+				out = append(out, key)
+			}
 		}
 	})
-	return out, err
+	return out, cmp.Or(err, ended)
 }
 
 // each evaluates the values of a column, as parts of keys, in their order: nil, and not ok, where

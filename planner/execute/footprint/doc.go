@@ -5,8 +5,8 @@
 //	err := f.Use(table)                   // false: the table has changed meanwhile
 //	conflict := f.Read(id, place, revision)
 //	f.Write(id, command.EffectPut, row)   // what was read before
-//	view.Overlay = f.Overlay(table, spans, partition)
-//	view.Checks, view.Since = f.ViewOf(partition, targets) // so that all that was read is of one state
+//	view.Overlay, err = f.Overlay(ctx, table, spans, partition)
+//	view.Checks, view.Since, err = f.ViewOf(ctx, partition, targets) // so that all that was read is of one state
 //	f.Told(partition, answer.Changes)
 //
 // An object has one entry however often it is read and written: the revision of the

@@ -2,13 +2,16 @@ package footprint
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Object is what a transaction knows of one object, and does to it.
@@ -345,10 +348,13 @@ func (f *Footprint) Found(o *Object, at Place) {
 const fewWritten = 16
 
 // sort orders the written objects of a table by id. After each statement there are some more.
-func (w *writtenTable) sort() []*Object {
+func (w *writtenTable) sort(ctx context.Context) error {
 	if len(w.list)-w.sorted > fewWritten {
-		slices.SortFunc(w.list, func(a, b *Object) int { return cmp.Compare(a.ID, b.ID) })
-		w.sorted = len(w.list)
+		list, err := expr.Sort(&expr.Env{Interrupt: ctx}, slices.Clone(w.list), func(a, b *Object) int { return cmp.Compare(a.ID, b.ID) })
+		if err != nil {
+			return context.Cause(ctx)
+		}
+		w.list, w.sorted = list, len(list)
 	}
 	for ; w.sorted < len(w.list); w.sorted++ {
 		o := w.list[w.sorted]
@@ -356,8 +362,11 @@ func (w *writtenTable) sort() []*Object {
 		copy(w.list[at+1:], w.list[at:w.sorted])
 		w.list[at] = o
 	}
-	return w.list
+	return nil
 }
+
+// ended reports, at every 256th step of a loop, whether ctx has ended.
+func ended(ctx context.Context, step int) bool { return step%256 == 255 && ctx.Err() != nil }
 
 // from returns where the objects begin that have an id, or a greater one.
 func from(list []*Object, id object.ID) (at int, found bool) {
@@ -370,25 +379,31 @@ func (f *Footprint) Wrote(t object.TableID) bool { return f.written[t] != nil }
 // Overlay is what a read of key ranges in a partition has to see in place of the
 // state: rows where the objects are believed to live, elsewhere that they are not to be
 // shown. p is 0 where all of them live in the partition that is read.
-func (f *Footprint) Overlay(t object.TableID, spans []command.Span, p object.PartitionID) []command.Overlaid {
+func (f *Footprint) Overlay(ctx context.Context, t object.TableID, spans []command.Span, p object.PartitionID) (out []command.Overlaid, err error) {
 	w := f.written[t]
 	if w == nil {
-		return nil
+		return nil, nil
 	}
-	var out []command.Overlaid
-	list := w.sort()
-	for _, s := range spans {
-		first, _ := from(list, s.Start)
-		for _, o := range list[first:] {
-			if o.ID >= s.End {
-				break
+	if err := w.sort(ctx); err != nil {
+		return nil, err
+	}
+	for n, s := range spans {
+		first, _ := from(w.list, s.Start)
+		end, _ := from(w.list, s.End)
+		if out, err = turns.Grow(ctx, out, end-first); err != nil || ended(ctx, n) {
+			return nil, context.Cause(ctx)
+		}
+		for i := first; i < end; i++ {
+			if ended(ctx, i) {
+				return nil, context.Cause(ctx)
 			}
+			o := w.list[i]
 			if kind, row := f.seen(o); kind != command.EffectNone {
 				out = append(out, o.overlaid(kind, row, p == 0 || o.Partition == p))
 			}
 		}
 	}
-	return out
+	return out, nil
 }
 
 // OverlayOf is what a read of single objects has to see in place of the state: the

@@ -1,6 +1,7 @@
 package footprint
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -51,10 +52,10 @@ func TestReadOfAnotherColumn(t *testing.T) {
 	first, second := command.Used{Columns: datum.Columns{1}, Sum: 7}, command.Used{Columns: datum.Columns{2}, Sum: 8}
 	for _, changed := range [][]object.ID{nil, {id(1)}} {
 		f := newFootprint()
-		f.RangeView(1, false)
+		f.RangeView(context.Background(), 1, false)
 		f.Told(1, &command.Changes{Index: 10})
 		f.Read(id(1), at(1, 5), 10, first)
-		f.RangeView(1, false)
+		f.RangeView(context.Background(), 1, false)
 		f.Told(1, &command.Changes{Index: 11, Objects: changed})
 		if f.Read(id(1), at(1, 5), 11, second) != (changed == nil) {
 			t.Errorf("wrong where %v have changed", changed)
@@ -68,9 +69,9 @@ func TestReadAgain(t *testing.T) {
 	for n := range 2 * rangeReads {
 		f.Read(id(n), at(1, 5), 10, command.Used{Columns: datum.Columns{1}, Sum: 7})
 	}
-	f.RangeView(1, false)
+	f.RangeView(context.Background(), 1, false)
 	f.Told(1, &command.Changes{Index: 10})
-	part, since := f.ViewOf(1, []command.Target{{ID: id(3)}, {ID: id(999)}})
+	part, since, _ := f.ViewOf(context.Background(), 1, []command.Target{{ID: id(3)}, {ID: id(999)}})
 	if part == nil || len(part.Effects) != 1 || part.Effects[0].ID != id(3) || since.Index != 10 {
 		t.Fatalf("compared is %+v, since %+v", part, since)
 	}
@@ -81,7 +82,7 @@ func TestReadAgain(t *testing.T) {
 }
 
 func checks(f *Footprint, p object.PartitionID) *command.Part {
-	part, _ := f.ViewOf(p, nil)
+	part, _, _ := f.ViewOf(context.Background(), p, nil)
 	return part
 }
 
@@ -250,7 +251,7 @@ func compare(t *testing.T, f *Footprint, m *model, when string) {
 		t.Fatalf("%s: %d writes, not %d", when, f.Writes(), len(m.now))
 	}
 	for p := object.PartitionID(1); p <= 3; p++ {
-		over := f.Overlay(7, all(), p)
+		over, _ := f.Overlay(context.Background(), 7, all(), p)
 		if len(over) != len(m.now) || !slices.IsSortedFunc(over, func(a, b command.Overlaid) int { return strings.Compare(string(a.ID), string(b.ID)) }) {
 			t.Fatalf("%s: overlay of %d, not %d", when, len(over), len(m.now))
 		}

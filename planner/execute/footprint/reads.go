@@ -1,10 +1,12 @@
 package footprint
 
 import (
+	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // reads is what was read in one partition; in that of number 0 are objects that are in doubt, or live nowhere.
@@ -167,10 +169,10 @@ func (r *Range) meets(id object.ID) bool {
 }
 
 // ViewOf is what a read of single objects in a partition has compared in the state that it sees, and since when it asks for
-// changes.
-func (f *Footprint) ViewOf(p object.PartitionID, targets []command.Target) (*command.Part, command.Since) {
+// changes. It fails where ctx ends.
+func (f *Footprint) ViewOf(ctx context.Context, p object.PartitionID, targets []command.Target) (*command.Part, command.Since, error) {
 	f.Due(p, targets)
-	return f.view(f.readsIn(p), fewReads)
+	return f.view(ctx, f.readsIn(p), fewReads)
 }
 
 // Due has the next view of a partition compare those of some objects that were read before.
@@ -184,24 +186,29 @@ func (f *Footprint) Due(p object.PartitionID, targets []command.Target) {
 }
 
 // RangeView is ViewOf for a read of ranges. objects says that Read will be told of those in them.
-func (f *Footprint) RangeView(p object.PartitionID, objects bool) (*command.Part, command.Since) {
+func (f *Footprint) RangeView(ctx context.Context, p object.PartitionID, objects bool) (*command.Part, command.Since, error) {
 	if objects {
-		return f.view(f.readsIn(p), rangeReads)
+		return f.view(ctx, f.readsIn(p), rangeReads)
 	}
-	return f.view(f.readsIn(p), 0)
+	return f.view(ctx, f.readsIn(p), 0)
 }
 
-func (f *Footprint) view(in *reads, most int) (*command.Part, command.Since) {
+func (f *Footprint) view(ctx context.Context, in *reads, most int) (_ *command.Part, _ command.Since, err error) {
 	objects, ranges, since := in.question(true, most)
 	b := builder{f: f}
 	for _, r := range ranges {
 		b.add(r)
 	}
-	b.part.Effects = slices.Grow(b.part.Effects, len(objects))
-	for _, o := range objects {
+	if b.part.Effects, err = turns.Grow(ctx, b.part.Effects, len(objects)); err != nil {
+		return nil, since, context.Cause(ctx)
+	}
+	for i, o := range objects {
+		if ended(ctx, i) {
+			return nil, since, context.Cause(ctx)
+		}
 		b.effect(command.Effect{Target: command.Target{ID: o.ID, Version: o.Version, Arriving: o.Arriving}, Revision: o.Revision, Used: o.checkedFor()})
 	}
-	return b.done(), since
+	return b.done(), since, nil
 }
 
 // Unproven is what is to be asked so that all that was read is known to have held at one moment.
