@@ -28,10 +28,21 @@ func appendLong(dst []byte, s string, m Meter) []byte {
 
 // grow is turns.Grow under a meter, which may be nil.
 func grow[T any](m Meter, list []T, n int) ([]T, error) {
-	if m == nil || len(list)+n < longArray {
-		return turns.Grow(nil, list, n)
+	if len(list)+n < longArray {
+		m = nil // a stopper takes an allocation
 	}
-	return turns.Grow(meterStopper{m}, list, n)
+	return turns.Grow(stopper(m), list, n)
+}
+
+// stopper asks a meter, which may be nil, whether work is to end.
+func stopper(m Meter) turns.Stopper {
+	switch m := m.(type) {
+	case nil:
+		return nil
+	case interface{ Stopper() turns.Stopper }: // it looks only after some work
+		return m.Stopper()
+	}
+	return meterStopper{m}
 }
 
 type meterStopper struct{ Meter }

@@ -6,7 +6,11 @@ func Sort[T any](m Meter, list []T, compare func(a, b T) int) error {
 	if len(list) < 2 {
 		return nil
 	}
-	return mergeSort(m, list, make([]T, len(list)), compare)
+	room, err := grow[T](m, nil, len(list))
+	if err != nil {
+		return err
+	}
+	return mergeSort(m, list, room[:len(list)], compare)
 }
 
 func mergeSort[T any](m Meter, list, room []T, compare func(a, b T) int) error {
@@ -28,7 +32,14 @@ func mergeSort[T any](m Meter, list, room []T, compare func(a, b T) int) error {
 	if compare(list[half-1], list[half]) <= 0 {
 		return nil
 	}
-	copy(room, list)
+	const piece = 1 << 14
+	for at := 0; at < len(list); at += piece {
+		if copy(room[at:], list[at:min(len(list), at+piece)]); at > 0 {
+			if err := spend(m, piece/4); err != nil {
+				return err
+			}
+		}
+	}
 	for i, a, b := 0, 0, half; i < len(list); i++ {
 		if b == len(list) || a < half && compare(room[a], room[b]) <= 0 {
 			list[i] = room[a]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // TextOf is AppendText as a string. A text that is written as it is is not copied.
@@ -187,7 +188,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	case CIText.OID:
 		return NewCIText(s), CheckTextLong(s, f.meter())
 	case JSONPath.OID:
-		p, err := jsonpath.Parse(s)
+		p, err := turns.Compile(stopper(f.meter()), s, jsonpath.Parse)
 		if err != nil {
 			return Datum{}, err
 		}

@@ -404,7 +404,7 @@ func optionPart(value bool) fnx {
 			return datum.Datum{}, err
 		}
 		for _, x := range a[0].Array().Elems {
-			if env.Spend(elementWork) != nil {
+			if env.Spend(elementWork+weight(&x)) != nil {
 				break
 			}
 			name, text, given := strings.Cut(x.Text(), "=")

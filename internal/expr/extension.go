@@ -76,7 +76,9 @@ func nameUUID(h func() hash.Hash, version byte) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		space := a[0].UUID()
 		var u [16]byte
-		copy(u[:], env.hash(h(), string(space[:])+a[1].Text()))
+		sum := h()
+		sum.Write(space[:])
+		copy(u[:], env.hash(sum, a[1].Text()))
 		return datum.NewUUID(marked(u, version)), nil
 	}
 }

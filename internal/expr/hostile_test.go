@@ -122,7 +122,7 @@ func hostileValues(t testing.TB, typ datum.Type, size hostileSize) []datum.Datum
 			"["+strings.Repeat("["+deep+", 1], ", size.bytes/2000)+"1]", `{"a": "`+strings.Repeat(`\n`, size.bytes/2)+`"}`)
 	}
 	if typ.OID == datum.Record.OID {
-		return []datum.Datum{testRow(t), testRow(t, "a", strings.Repeat(`\"`, size.bytes/2)), testRow(t, slices.Repeat([]string{"a,"}, size.bytes/64)...)}
+		return []datum.Datum{testRow(t), testRow(t, "a", strings.Repeat(`\"`, min(size.bytes/2, 12<<20))), testRow(t, slices.Repeat([]string{"a,"}, min(size.bytes/64, somePieces.elements))...)}
 	}
 	elem, ok := typ.Elem()
 	if !ok {

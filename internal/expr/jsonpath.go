@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/regex"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // compiledPath is a path with its regular expressions.
@@ -26,16 +27,21 @@ func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
 	if err := env.Spend(regexCompileWork * int64(len(source))); err != nil {
 		return nil, err
 	}
+	p, err := turns.Compile(env.Interrupt, source, compilePath)
+	if err != nil {
+		return nil, err
+	}
+	c.keep(&pattern{source: p.source, path: p})
+	return p, nil
+}
+
+func compilePath(source string) (*compiledPath, error) {
 	path, err := jsonpath.Parse(source)
 	if err != nil {
 		return nil, err
 	}
 	p := &compiledPath{strings.Clone(source), path, map[*jsonpath.Node]*regex.Regexp{}}
-	if err := p.compile(path.Root); err != nil {
-		return nil, err
-	}
-	c.keep(&pattern{source: p.source, path: p})
-	return p, nil
+	return p, p.compile(path.Root)
 }
 
 func (p *compiledPath) compile(n *jsonpath.Node) error {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/regex"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // regexCompileWork is what it costs to compile a byte, or an instruction.
@@ -24,14 +25,15 @@ func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 	if p := c.kept(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
 		return p.regex, nil
 	}
-	re, err := regex.Compile(source, flags)
+	options := strings.Clone(flags)
+	re, err := turns.Compile(env.Interrupt, source, func(s string) (*regex.Regexp, error) { return regex.Compile(s, options) })
 	if err != nil {
 		return nil, err
 	}
 	if err := env.Spend(regexCompileWork * int64(len(source)+re.Size())); err != nil {
 		return nil, err
 	}
-	c.keep(&pattern{source: strings.Clone(source), flags: strings.Clone(flags), regex: re})
+	c.keep(&pattern{source: strings.Clone(source), flags: options, regex: re})
 	return re, nil
 }
 
@@ -63,10 +65,10 @@ func noGlobal(flags, function string) error {
 	return nil
 }
 
-// flagsArg is the optional argument i.
+// flagsArg is the optional argument i, up to 64 kB.
 func flagsArg(a []datum.Datum, i int) string {
 	if i < len(a) {
-		return a[i].Text()
+		return a[i].Text()[:min(len(a[i].Text()), pieceBytes)]
 	}
 	return ""
 }
@@ -174,7 +176,7 @@ func regexpReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	start, nth, flags := int64(1), int64(1), ""
 	switch {
 	case len(a) == 4 && a[3].Kind() == datum.KindText:
-		flags = a[3].Text()
+		flags = flagsArg(a, 3)
 		if len(flags) > 0 && flags[0] >= '0' && flags[0] <= '9' {
 			return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "invalid regular expression option: \"%c\"", flags[0]).
 				WithHint("If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly.")
@@ -300,7 +302,7 @@ func nthMatch(env *Env, c *Call, a []datum.Datum, function string, withEnd bool)
 		case 2, 3, 4:
 			args[i-2] = a[i].Int()
 		case 5:
-			flags = a[i].Text()
+			flags = flagsArg(a, i)
 		case 6:
 			args[3] = a[i].Int()
 		}

@@ -28,6 +28,9 @@ func rowKey(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		if a[i].IsNull() { // of an outer join
 			return datum.Null, nil
 		}
+		if datum.TupleBytes(a[i:i+1]) > pieceBytes {
+			return datum.Null, tooLarge() // no key is so long
+		}
 		err := env.Spend(2 * weight(&a[i]))
 		if err == nil {
 			key, err = datum.AppendKey(key, a[i], c.Args[i].Type())

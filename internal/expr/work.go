@@ -83,6 +83,9 @@ func (e *Env) interrupted() error {
 	return e.Interrupt.Err()
 }
 
+// Stopper is Interrupt, for who has the Env as a datum.Meter and waits.
+func (e *Env) Stopper() turns.Stopper { return e.Interrupt }
+
 // looker is a datum.Meter that only asks Interrupt: for work that is done once for a value, by whoever comes first.
 type looker Env
 

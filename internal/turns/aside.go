@@ -2,6 +2,7 @@ package turns
 
 import (
 	"context"
+	"strings"
 	"time"
 	"unsafe"
 )
@@ -51,6 +52,17 @@ func Aside[T any](stop Stopper, step func() (T, error)) (T, error) {
 		case <-tick:
 		}
 	}
+}
+
+// Compile calls a compiler whose time grows faster than its source: aside, with a copy, unless the source is short. One of
+// LargeBytes it has to refuse at once.
+func Compile[T any](stop Stopper, source string, compile func(string) (T, error)) (T, error) {
+	const short = 128
+	if len(source) < short || len(source) >= LargeBytes {
+		return compile(source)
+	}
+	own := strings.Clone(source)
+	return Aside(stop, func() (T, error) { return compile(own) })
 }
 
 // LargeBytes is the size from which on memory takes a millisecond or more to be cleared, or copied.

@@ -250,7 +250,7 @@ func TestResolveHeedsCancel(t *testing.T) {
 		"keys that no object has": {Prefix: []KeyValues{{Exprs: out, Type: datum.Int8}}},
 		"pairs of values":         {Prefix: []KeyValues{{Exprs: in, Type: datum.Int4}, {Exprs: texts, Type: datum.Text}}},
 	} {
-		r := resolver{table: keyTable(), env: &expr.Env{Interrupt: &interrupted{n: 100}}}
+		r := resolver{table: keyTable(), env: &expr.Env{Interrupt: &interrupted{Context: t.Context(), n: 100}}}
 		if _, err := r.prefixes(&a); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", what, err)
 		}
