@@ -102,6 +102,10 @@ func (c *conn) begin() context.Context {
 		c.ctx, c.cancel = context.WithCancelCause(c.srv.base)
 	}
 	c.running = true
+	select {
+	case c.srv.begun <- struct{}{}:
+	default:
+	}
 	return c.ctx
 }
 
@@ -121,14 +125,15 @@ func (c *conn) cancelRunning(cause error) bool {
 	return c.running
 }
 
-// endIfLost cancels the statement that runs when its client has left.
-func (c *conn) endIfLost() {
+// endIfLost cancels the statement that runs when its client has left. It reports whether one runs.
+func (c *conn) endIfLost() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running && !c.lost && socket.HungUp(c.socket) {
 		c.lost = true
 		c.cancel(errClientLost)
 	}
+	return c.running
 }
 
 // wake ends the wait for the client's next message.

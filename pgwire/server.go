@@ -32,6 +32,7 @@ type Server struct {
 	serving sync.WaitGroup
 	gate    *certs.Gate
 	poller  socket.Poller
+	begun   chan struct{} // tells watch that a statement has begun
 	// heeding is how long Shutdown waits for statements that it has cut off.
 	heeding time.Duration
 
@@ -55,6 +56,7 @@ func New(cfg Config, backend session.Backend) (*Server, error) {
 		cfg: cfg, backend: backend, base: base, cutOff: cutOff, gate: certs.NewGate(), heeding: 15 * time.Second,
 		listeners: make(map[net.Listener]struct{}),
 		conns:     make(map[uint32]*conn),
+		begun:     make(chan struct{}, 1),
 	}, nil
 }
 
@@ -98,24 +100,36 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// lookForClients is how often it is looked whether the clients of running statements are still there.
-const lookForClients = time.Second
+// lookForClients is how often it is looked whether the clients of running statements are still there. Where there are
+// hundreds it is less often, by perClient for each and perRunning for each statement: looking takes under a hundredth of a processor.
+const lookForClients, perClient, perRunning = 5 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
 
 // watch ends what runs for clients that have left, until the server is shut down. A statement that
 // neither reads nor writes would not learn of it.
 func (s *Server) watch() {
-	tick := time.NewTicker(lookForClients)
-	defer tick.Stop()
-	for range tick.C {
+	var conns []*conn
+	for running := 0; ; {
+		if running == 0 {
+			select {
+			case <-s.begun:
+			case <-time.After(time.Second): // for the shutdown
+			}
+		}
+		time.Sleep(max(lookForClients, time.Duration(len(conns))*perClient+time.Duration(running)*perRunning))
 		s.mu.Lock()
-		conns, ended := slices.Collect(maps.Values(s.conns)), s.draining && len(s.conns) == 0
+		conns = slices.AppendSeq(conns[:0], maps.Values(s.conns))
+		ended := s.draining && len(conns) == 0
 		s.mu.Unlock()
 		if ended {
 			return
 		}
+		running = 0
 		for _, c := range conns {
-			c.endIfLost()
+			if c.endIfLost() {
+				running++
+			}
 		}
+		clear(conns)
 	}
 }
 
