@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"hash/maphash"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
@@ -200,17 +202,38 @@ func (r *running) toEnd(ctx context.Context) (tag string, err error) {
 var rowSeed = maphash.MakeSeed()
 
 // sumUp adds a row to what the client was told.
-func (r *running) sumUp(row []datum.Datum) {
-	const prime, piece = 1099511628211, 64 << 10
+func (r *running) sumUp(ctx context.Context, row []datum.Datum) error {
+	const prime, piece, long = 1099511628211, 64 << 10, 1 << 20
 	sum := uint64(0)
 	r.encoded = r.encoded[:0]
 	for i := range row {
+		if row[i].MemoryBytes() > long {
+			one, err := hashAside(ctx, row[i])
+			if err != nil {
+				return err
+			}
+			r.encoded = binary.LittleEndian.AppendUint64(r.encoded, one)
+			continue
+		}
 		if r.encoded = datum.AppendDatum(r.encoded, row[i]); len(r.encoded) > piece { // a row may have one large value many times
 			sum, r.encoded = (sum+maphash.Bytes(rowSeed, r.encoded))*prime, r.encoded[:0]
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
 		}
 	}
 	if r.sorted {
 		r.sum *= prime
 	}
 	r.sum += sum + maphash.Bytes(rowSeed, r.encoded)
+	return nil
+}
+
+// hashAside is the hash of a long value, by turns.Aside.
+func hashAside(ctx context.Context, v datum.Datum) (uint64, error) {
+	sum, err := turns.Aside(ctx, func() (uint64, error) { return maphash.Bytes(rowSeed, datum.AppendDatum(nil, v)), nil })
+	if err != nil {
+		return 0, context.Cause(ctx)
+	}
+	return sum, nil
 }

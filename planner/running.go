@@ -247,11 +247,13 @@ func (r *running) next(ctx context.Context) (row []datum.Datum, ok bool, err err
 		row, ok, err = r.pull(ctx)
 	}
 	if r.at = nil; ok {
+		if r.joined && !r.s.tx.fixed {
+			if err := r.sumUp(ctx, row); err != nil {
+				return nil, false, err
+			}
+		}
 		r.at = row
 		r.count++
-		if r.joined && !r.s.tx.fixed {
-			r.sumUp(row)
-		}
 	}
 	return row, ok, err
 }

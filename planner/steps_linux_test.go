@@ -291,5 +291,6 @@ var largeStatements = []largeStatement{
 	{"numeric-sqrt", "SELECT sqrt($1::numeric) > 0", "«13000|1234567890|»"},
 	{"reads", "BEGIN; SELECT 1 FROM t WHERE id IN («400000|#|,»); SELECT 1 FROM t WHERE id IN («9|#|,»); SELECT 1 FROM t", ""},
 	{"writes", "BEGIN; INSERT INTO t SELECT g * 7919 % 100003 FROM generate_series(1, 100000) g ON CONFLICT DO NOTHING; SELECT count(*) FROM t", ""},
+	{"row-sum", "BEGIN; SELECT «8|v|,» FROM (SELECT repeat('a', 30000000 + n) FROM t OFFSET 0) x (v)", ""},
 	{"unlock", "BEGIN; SELECT 1 FROM t WHERE id IN («100000|#|,») FOR UPDATE", ""},
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Bounds of a numeric, as PostgreSQL has them.
@@ -396,20 +397,17 @@ func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
 // manyDigits take about a millisecond to read or write.
 const manyDigits = 32 << 10
 
-// appendDigits appends the digits of c, many of them half by half; see Spent.
+// appendDigits appends the digits of c, many of them by turns.Aside; see Spent.
 func appendDigits(dst []byte, c *apd.BigInt, m Meter) []byte {
-	half := c.BitLen() * 3 / 20
-	if m == nil || half < manyDigits {
+	if m == nil || c.BitLen()*3/10 < manyDigits {
 		return c.Append(dst, 10)
 	}
-	var high, low apd.BigInt
-	high.QuoRem(c, pow10(int64(half)), &low)
-	_ = m.Spend(meterBytes)
-	if dst = high.Append(dst, 10); spent(m, meterBytes) {
-		return dst
+	own := c.MathBigInt()
+	digits, err := turns.Aside(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
+	if _ = m.Spend(meterBytes + 1); err != nil {
+		return append(dst, strings.Repeat("9", manyDigits)...) // so many that Spent asks the meter
 	}
-	digits := low.Append(nil, 10)
-	return append(append(dst, strings.Repeat("0", half-len(digits))...), digits...)
+	return append(dst, digits...)
 }
 
 // chunkDigits are as many as package big reads as fast as anybody: what it takes grows with their square.

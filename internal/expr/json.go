@@ -89,7 +89,7 @@ func follow(v datum.JSONValue, path []datum.Datum) (datum.JSONValue, bool) {
 		case datum.JSONObject:
 			v, ok = v.Field(p.Text())
 		case datum.JSONArrayKind:
-			i, err := strconv.ParseInt(strings.TrimLeft(p.Text(), " "), 10, 32)
+			i, err := pathIndex(p)
 			if err != nil {
 				return v, false
 			}

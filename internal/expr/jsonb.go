@@ -291,7 +291,7 @@ func (p *pathChange) object(v datum.JSONValue, level int) error {
 }
 
 func (p *pathChange) array(v datum.JSONValue, level int) error {
-	at, err := strconv.ParseInt(strings.TrimLeft(p.path[level].Text(), " "), 10, 32)
+	at, err := pathIndex(p.path[level])
 	if err != nil {
 		return pgerror.New(pgerror.InvalidTextRepresentation, "path element at position %d is not an integer: \"%s\"",
 			level+1, p.path[level].Text())
@@ -438,4 +438,12 @@ func (w *writer) pretty(v datum.JSONValue, level int) {
 	default:
 		w.write(v.Raw())
 	}
+}
+
+// pathIndex reads an element of a path as the index of an array.
+func pathIndex(element datum.Datum) (int64, error) {
+	if len(element.Text()) > pieceBytes {
+		return 0, strconv.ErrSyntax
+	}
+	return strconv.ParseInt(strings.TrimLeft(element.Text(), " "), 10, 32)
 }

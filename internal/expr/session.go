@@ -342,7 +342,10 @@ func aclPart(function string) fnx {
 	tell := catalogFunction(function)
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		letters := int64(0)
-		for _, x := range a[0].Array().Elems {
+		for i, x := range a[0].Array().Elems {
+			if err := env.interruptedAt(i); err != nil {
+				return datum.Datum{}, err
+			}
 			if !x.IsNull() {
 				letters += min(int64(len(x.Text())), 32)
 			}
