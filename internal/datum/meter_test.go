@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // impatient is a meter that refuses when it has been asked so often.
@@ -16,6 +18,16 @@ type impatient struct{ asked, patience int }
 
 func (m *impatient) Spend(int64) error {
 	if m.asked++; m.asked > m.patience {
+		return context.Canceled
+	}
+	return nil
+}
+
+// Stopper is for who waits: how often that asks depends on the clock, so it is not counted.
+func (m *impatient) Stopper() turns.Stopper { return m }
+
+func (m *impatient) Err() error {
+	if m.asked > m.patience {
 		return context.Canceled
 	}
 	return nil

@@ -403,6 +403,7 @@ func appendDigits(dst []byte, c *apd.BigInt, m Meter) []byte {
 		return c.Append(dst, 10)
 	}
 	own := c.MathBigInt()
+	_ = m.Spend(meterBytes) // where it refuses, nothing is begun
 	digits, err := turns.Aside(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
 	if _ = m.Spend(meterBytes + 1); err != nil {
 		return append(dst, strings.Repeat("9", manyDigits)...) // so many that Spent asks the meter
