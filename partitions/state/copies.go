@@ -119,6 +119,7 @@ func (x *entry) copyRewritten(group object.ID, room *room, answer *command.Depar
 			last = append(last[:0], key...)
 			a, err := x.copyOf(object.ID(key[1:]))
 			room.take(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
+			room.cost -= 2 * coldCost // each is in a block of its own, here and at the destination
 			answer.Members = append(answer.Members, a)
 			return err
 		})
