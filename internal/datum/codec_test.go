@@ -258,7 +258,7 @@ func TestRowsInPart(t *testing.T) {
 	row := AppendRow(nil, list)
 	into := make([]Datum, 7)
 	missing := []Datum{5: NewInt(3)}
-	if err := DecodeRowPart(row, into, Columns{}.With(0).With(4), missing); err != nil {
+	if err := DecodeRowPart(nil, row, into, Columns{}.With(0).With(4), missing); err != nil {
 		t.Fatal(err)
 	}
 	for i, null := range []bool{false, false, true, false, false, false, true} {

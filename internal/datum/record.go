@@ -140,31 +140,41 @@ func appendRecordPayload(dst []byte, d Datum) []byte {
 	return dst
 }
 
-func decodeRecord(b []byte, how decoding) (Datum, error) {
-	if how/inRecord >= maxRecordDepth {
-		return Datum{}, malformed("rows are nested too deep")
-	}
+// decodeRowType decodes what is before the fields of a row.
+func decodeRowType(b []byte) (*RowType, []byte, error) {
 	count, b, err := decodeCount(b)
 	if err != nil {
-		return Datum{}, err
+		return nil, nil, err
 	}
-	t, fields := &RowType{make([]string, count), make([]Type, count)}, make([]Datum, count)
+	t := &RowType{make([]string, count), make([]Type, count)}
 	for i := range count {
 		size, n := binary.Uvarint(b)
 		if n <= 0 || size > uint64(len(b)-n) {
-			return Datum{}, malformed("name of a field")
+			return nil, nil, malformed("name of a field")
 		}
 		t.Names[i], b = string(b[n:n+int(size)]), b[n+int(size):]
 		oid, n := binary.Uvarint(b)
 		if n <= 0 || oid > 1<<32-1 || infoOf(uint32(oid)) == nil {
-			return Datum{}, malformed("type of a field")
+			return nil, nil, malformed("type of a field")
 		}
 		mod, m := binary.Varint(b[n:])
 		if m <= 0 || mod != int64(int32(mod)) {
-			return Datum{}, malformed("type of a field")
+			return nil, nil, malformed("type of a field")
 		}
 		t.Types[i], b = Type{uint32(oid), int32(mod)}, b[n+m:]
 	}
+	return t, b, nil
+}
+
+func decodeRecord(b []byte, how decoding) (Datum, error) {
+	if how/inRecord >= maxRecordDepth {
+		return Datum{}, malformed("rows are nested too deep")
+	}
+	t, b, err := decodeRowType(b)
+	if err != nil {
+		return Datum{}, err
+	}
+	fields := make([]Datum, len(t.Names))
 	for i := range fields {
 		if b, err = decodeDatum(&fields[i], b, how&^(inArray|inPlace)+inRecord); err != nil {
 			return Datum{}, err

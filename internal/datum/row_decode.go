@@ -220,42 +220,51 @@ func smallCoefficient(b []byte) (int64, bool) {
 	return v, true
 }
 
-func decodeArray(b []byte, how decoding) (Datum, error) {
+// decodeArrayHead decodes what is before the elements of an array, and counts these.
+func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	oid, n := binary.Uvarint(b)
 	if n <= 0 || oid > 1<<32-1 || infoOf(uint32(oid)) == nil {
-		return Datum{}, malformed("type of an array's elements")
+		return a, 0, nil, malformed("type of an array's elements")
 	}
 	b = b[n:]
 	ndim, n := binary.Uvarint(b)
 	if n <= 0 || ndim > MaxDims {
-		return Datum{}, malformed("dimensions of an array")
+		return a, 0, nil, malformed("dimensions of an array")
 	}
 	b = b[n:]
-	x := &extra{arr: Array{Elem: Type{uint32(oid), -1}}}
+	a.Elem = Type{uint32(oid), -1}
 	total := uint64(0)
 	if ndim > 0 {
-		x.arr.Dims, total = make([]Dim, ndim), 1
+		a.Dims, total = make([]Dim, ndim), 1
 	}
-	for i := range x.arr.Dims {
+	for i := range a.Dims {
 		length, n := binary.Uvarint(b)
 		if n <= 0 || length > uint64(len(b)) {
-			return Datum{}, malformed("length of an array")
+			return a, 0, nil, malformed("length of an array")
 		}
 		lower, m := binary.Varint(b[n:])
 		if m <= 0 || lower != int64(int32(lower)) {
-			return Datum{}, malformed("lower bound of an array")
+			return a, 0, nil, malformed("lower bound of an array")
 		}
-		x.arr.Dims[i] = Dim{int32(length), int32(lower)}
+		a.Dims[i] = Dim{int32(length), int32(lower)}
 		b = b[n+m:]
 		total *= length
 		if total > uint64(len(b)) {
-			return Datum{}, malformed("length of an array")
+			return a, 0, nil, malformed("length of an array")
 		}
 	}
+	return a, int(total), b, nil
+}
+
+func decodeArray(b []byte, how decoding) (Datum, error) {
+	head, total, b, err := decodeArrayHead(b)
+	if err != nil {
+		return Datum{}, err
+	}
+	x := &extra{arr: head}
 	if total > 0 {
 		x.arr.Elems = make([]Datum, total)
 	}
-	var err error
 	for i := range x.arr.Elems {
 		if b, err = decodeDatum(&x.arr.Elems[i], b, how&^inPlace|inArray); err != nil {
 			return Datum{}, err
@@ -436,11 +445,16 @@ func (c Columns) End() int {
 // missing is shorter. Columns that are not needed keep what into held. The row
 // may have more columns than into. The values do not keep b.
 func DecodeRow(b []byte, into []Datum, needed Columns, missing []Datum) error {
+	return DecodeRowBy(nil, b, into, needed, missing)
+}
+
+// DecodeRowBy is DecodeRow with an ArrayDecoder, which may be nil.
+func DecodeRowBy(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
 	last := len(into)
 	if needed != nil {
 		last = min(last, needed.End())
 	}
-	r := RowReader{how: copied, passed: Columns{}}
+	r := RowReader{Arrays: arrays, how: copied, passed: Columns{}}
 	err := r.start(b)
 	if err == nil {
 		err = r.Read(into, last, needed, missing)
@@ -448,11 +462,11 @@ func DecodeRow(b []byte, into []Datum, needed Columns, missing []Datum) error {
 	return err
 }
 
-// DecodeRowPart is DecodeRow for who is to write the row again, changed or not: columns that are not
+// DecodeRowPart is DecodeRowBy for who is to write the row again, changed or not: columns that are not
 // needed are not NULL where the row's are not, and AppendRow writes them as they were. Nothing else may be
 // done with them. They share memory with b.
-func DecodeRowPart(b []byte, into []Datum, needed Columns, missing []Datum) error {
-	r := RowReader{how: copied} // all columns are passed on
+func DecodeRowPart(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
+	r := RowReader{Arrays: arrays, how: copied} // all columns are passed on
 	err := r.start(b)
 	if err == nil {
 		err = r.Read(into, len(into), needed, missing)
@@ -460,9 +474,20 @@ func DecodeRowPart(b []byte, into []Datum, needed Columns, missing []Datum) erro
 	return err
 }
 
+// ArrayDecoder decodes the arrays of large rows. An element may have one byte there, and takes SlotBytes in memory.
+type ArrayDecoder interface {
+	// DecodeArray is DecodeDatum of an array, with which so many elements of its row are decoded.
+	DecodeArray(encoded []byte, elements int) (Datum, error)
+}
+
 // RowReader decodes a stored row from its first column on, in as many steps as one likes. The values are to be
 // used only while the row stays as it is: texts and their like point into it. Who keeps one longer keeps a Clone.
 type RowReader struct {
+	Arrays ArrayDecoder // may be nil
+
+	large    bool // the row's arrays are for Arrays
+	elements int  // of those that were
+
 	rest   []byte
 	how    decoding
 	passed Columns // of those that are not needed; see Start
@@ -486,7 +511,7 @@ func TupleOf(row []byte, columns int) []byte {
 }
 
 func (r *RowReader) start(b []byte) (err error) {
-	r.at = 0
+	r.at, r.elements, r.large = 0, 0, r.Arrays != nil && len(b) >= fewElements
 	r.count, r.rest, err = rowCount(b)
 	return err
 }
@@ -496,7 +521,12 @@ func (r *RowReader) Read(into []Datum, end int, needed Columns, missing []Datum)
 	b := r.rest
 	for last := min(end, r.count); r.at < last; r.at++ {
 		if needed.Has(r.at) {
-			if b, err = decodeDatum(&into[r.at], b, r.how); err != nil {
+			if r.large && len(b) > 0 && b[0] == tagArray {
+				b, err = r.readArray(&into[r.at], b)
+			} else {
+				b, err = decodeDatum(&into[r.at], b, r.how)
+			}
+			if err != nil {
 				return err
 			}
 			continue
@@ -521,6 +551,16 @@ func (r *RowReader) Read(into []Datum, end int, needed Columns, missing []Datum)
 		}
 	}
 	return nil
+}
+
+func (r *RowReader) readArray(d *Datum, b []byte) (rest []byte, err error) {
+	if rest, err = skipDatum(b); err != nil {
+		return nil, err
+	}
+	b = b[:len(b)-len(rest)]
+	r.elements += encodedElements(b, 0)
+	*d, err = r.Arrays.DecodeArray(b, r.elements)
+	return rest, err
 }
 
 // encoded makes a value of its encoding, without a copy.
@@ -554,4 +594,39 @@ func HasLongArray(tuple []byte) bool {
 		}
 	}
 	return nested >= ManyElements
+}
+
+// fewElements take less than a megabyte.
+const fewElements = 16 << 10
+
+// TupleElements counts the elements of the arrays in a tuple, as far as it is well formed; 0 where they can be but few.
+func TupleElements(tuple []byte) int {
+	if len(tuple) < fewElements {
+		return 0
+	}
+	_, b, _ := decodeCount(tuple)
+	return encodedElements(b, 0)
+}
+
+// encodedElements is TupleElements of encoded values, which lie within so many rows.
+func encodedElements(values []byte, depth int) (elements int) {
+	for len(values) > 0 && depth < int(maxRecordDepth) {
+		rest, err := skipDatum(values)
+		if err != nil {
+			break
+		}
+		if tag := values[0]; tag == tagArray || tag == tagRecord {
+			_, n := binary.Uvarint(values[1:])
+			payload := values[1+n : len(values)-len(rest)]
+			if tag == tagArray {
+				_, n, _, _ = decodeArrayHead(payload)
+			} else {
+				_, fields, _ := decodeRowType(payload)
+				n = encodedElements(fields, depth+1)
+			}
+			elements += n
+		}
+		values = rest
+	}
+	return elements
 }

@@ -382,6 +382,15 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	if (reads || w.Kind == command.Create) && len(w.Targets)*t.Columns > maxValues {
 		return true
 	}
+	elements := 0
+	for i := range w.Targets {
+		if row := w.Targets[i].Row; len(row) > 0 {
+			elements += datum.TupleElements(row[1:])
+		}
+	}
+	if elements > maxValues {
+		return true
+	}
 	if !reads && prog.Copies+nodes == 0 {
 		return false
 	}

@@ -61,3 +61,33 @@ func TestChangesTakeMemory(t *testing.T) {
 		t.Errorf("%d bytes are held for %d effects, which take %d", held.Bytes(), len(answer.Effects), least)
 	}
 }
+
+// TestStoredArraysTakeMemory: an element of a stored array may have one byte, and takes 48 when it is decoded. That is taken
+// before, by reads and by evaluations, and given back.
+func TestStoredArraysTakeMemory(t *testing.T) {
+	f := newFixture(t, 1).allSlots(5)
+	long := datum.NewArray(datum.Text, make([]datum.Datum, 500_000))
+	f.expect("create", outcome(f.write(&command.Write{Kind: command.Create, Table: staticTable, Targets: []command.Target{
+		{ID: idOf(staticTable, 1), Row: datum.AppendRow(nil, []datum.Datum{datum.NewInt(1), datum.NewInt(1), long})}}})), "1")
+	columns := []expr.Expr{expr.NewColumn(2, datum.TextArray, "s")}
+	count := must(expr.NewAggregate("count", false, columns, nil, false, nil))
+	read := &command.Read{Table: staticTable, Spans: wholeTable(staticTable), Program: command.EncodeProgram(&command.Program{Aggregates: []*expr.Aggregate{count}})}
+	write := &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable),
+		Program: command.EncodeProgram(&command.Program{Project: columns})}
+	for bytes, refused := range map[int64]bool{256 << 20: false, 16 << 20: true} {
+		budget := memory.New(memory.Config{Bytes: bytes, Patience: time.Millisecond})
+		f.m.Config.Memory = budget
+		q := f.m.Evaluate(&command.Evaluate{Write: write}, nil)
+		if err := q.Pin(); err != nil {
+			t.Fatal(err)
+		}
+		for _, err := range []*pgerror.Error{must(q.Run(t.Context())).Err, f.read(read).Err} {
+			if (err != nil) != refused || refused && err.Code != pgerror.OutOfMemory {
+				t.Errorf("with %d bytes: %v", bytes, err)
+			}
+		}
+		if q.Close(); budget.Taken() != 0 {
+			t.Errorf("%d bytes are taken", budget.Taken())
+		}
+	}
+}

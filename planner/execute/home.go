@@ -109,7 +109,9 @@ func (r *scanRows) atHome(ctx context.Context) error {
 		r.x.groupLeft(ctx, r.table, s.read.Spans[0].Start)
 		return r.everywhere()
 	}
-	s.chunk, s.at = chunk, 0
+	if err := r.show(ctx, s, chunk); err != nil {
+		return err
+	}
 	if err := r.note(ctx, s, chunk); err != nil || r.tx == nil || r.draft {
 		return err
 	}

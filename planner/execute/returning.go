@@ -24,6 +24,7 @@ type output struct {
 	rows  []returned
 	held  *memory.Hold // the execution's, for the rows
 	bytes int64        // of the rows, within a transaction
+	most  int          // elements of one row's arrays, which are held too
 }
 
 // returned is a row of the output, with its place in the statement.
@@ -42,7 +43,7 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 		return nil
 	}
 	exact := len(result.Rows) == len(g.at)
-	size := int64(0)
+	size, most := int64(0), o.most
 	for n, row := range result.Rows {
 		rank := 1 << 30
 		if exact {
@@ -50,15 +51,17 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 		}
 		o.rows = append(o.rows, returned{rank, row})
 		size += int64(len(row)) + 48
+		o.most = max(o.most, datum.TupleElements(row))
 	}
+	arrays := int64(o.most-most) * datum.SlotBytes
 	if w.tx == nil {
-		o.held.Count(size)
+		o.held.Count(size + arrays)
 		return nil
 	}
 	if o.bytes += size; o.bytes > w.x.cfg.TransactionBytes {
 		return errTooLarge("what RETURNING returns", w.x.cfg.TransactionBytes)
 	}
-	return o.held.Add(ctx, size)
+	return o.held.Add(ctx, size+arrays)
 }
 
 // returning are the rows of RETURNING, of so many columns.

@@ -168,7 +168,10 @@ func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.S
 		s.x.deps.Partitions.CloseCursor(p, chunk.Cursor)
 	}
 	for _, b := range chunk.Rows {
-		s.bytes += len(b)
+		arrays := datum.TupleElements(b) * int(datum.SlotBytes)
+		if s.bytes += len(b) + arrays; arrays > 0 && s.bytes > 2*sampleBytes {
+			return rows, false, nil
+		}
 		row, err := decodeRow(ctx, b, nil, len(s.table.Columns), false)
 		if err != nil {
 			return nil, false, err

@@ -460,12 +460,13 @@ func (r *scanRows) hold(ctx context.Context, bytes int64) error {
 // chunkBytes is what the rows of a chunk take.
 func chunkBytes(c *command.Chunk) int64 { return rowsBytes(c.Rows) }
 
+// rowsBytes is what encoded rows take, and the arrays of one of them when it is decoded.
 func rowsBytes(rows [][]byte) int64 {
-	n := int64(0)
+	n, elements := int64(0), 0
 	for _, row := range rows {
-		n += int64(len(row)) + 24
+		n, elements = n+int64(len(row))+24, max(elements, datum.TupleElements(row))
 	}
-	return n
+	return n + int64(elements)*datum.SlotBytes
 }
 
 // advance gives a stream that has no chunk its next one; false at its end.

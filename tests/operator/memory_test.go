@@ -208,6 +208,45 @@ func TestOneValueInManyPlaces(t *testing.T) {
 	}
 }
 
+// TestArraysOfStoredRows: an element may have one byte in a row, and takes 48 where it is decoded. Whoever does that has the memory first.
+func TestArraysOfStoredRows(t *testing.T) {
+	t.Parallel()
+	const limit, columns = 512 << 20, 24
+	node := harness.Start(t, 1, "--limits-memory", "512MiB", "--storage-cache", "32MiB").Nodes[0]
+	conn := harness.Connect(t, node)
+	var names []string
+	harness.MustExec(t, conn, "CREATE TABLE long (g int, id int, PRIMARY KEY (g, id)) WITH (placement = 'least_loaded', 'placement.group' = 'g')")
+	harness.MustExec(t, conn, "INSERT INTO long VALUES (1, 1)")
+	for i := range columns {
+		names = append(names, fmt.Sprint("a", i))
+		harness.MustExec(t, conn, fmt.Sprintf("ALTER TABLE long ADD a%d int[]", i))
+		harness.MustExec(t, conn, fmt.Sprintf("UPDATE long SET a%d = array_fill(1, '{340000}')", i))
+	}
+	harness.MustExec(t, conn, "CREATE INDEX ON long (id) INCLUDE ("+strings.Join(names, ", ")+") WHERE 1 = ANY (a0)")
+	harness.MustExec(t, conn, "SET enable_seqscan = off")
+	var length int
+	if err := conn.QueryRow(harness.Bounded(t), "SELECT cardinality(a1) FROM long WHERE id = 1 AND 1 = ANY (a0)").Scan(&length); length != 340000 {
+		t.Errorf("by an index: %d, %v", length, err)
+	}
+	if state := run(harness.Bounded(t), conn, "SELECT a0, a1 FROM long WHERE cardinality(a2) > 0"); state != "" {
+		t.Errorf("some of the arrays: %s", state)
+	}
+	lengths := "cardinality(" + strings.Join(names, ") + cardinality(") + ")"
+	for _, sql := range []string{
+		"SELECT * FROM long", "SELECT * FROM long WHERE g = 1", "SELECT * FROM long WHERE g = 1 AND id = 1", "SELECT * FROM long FOR UPDATE",
+		"SELECT FROM long WHERE " + lengths + " = 0", "DELETE FROM long WHERE " + lengths + " = 0", "BEGIN; DELETE FROM long RETURNING *",
+		"INSERT INTO long VALUES (1, 1) ON CONFLICT (g, id) DO UPDATE SET a0 = NULL WHERE false", "ANALYZE long",
+		"DELETE FROM long WHERE g = 1 AND id = 1 AND " + strings.Join(names, " IS NULL AND ") + " IS NULL",
+		"UPDATE long SET a0 = NULL WHERE g = 1 AND id = 1 RETURNING *", "DELETE FROM long WHERE g = 1 AND id = 1 RETURNING *",
+	} {
+		state := run(harness.Bounded(t), conn, sql)
+		if peak := node.PeakMemory(); peak > limit*5/4 || state != "" && state != "53200" { // garbage of the updates comes near the limit
+			t.Errorf("%.60s: %q, and the process has taken %d MiB", sql, state, peak>>20)
+		}
+		harness.MustExec(t, conn, "ROLLBACK")
+	}
+}
+
 // run executes a query string, reads what comes and returns the SQLSTATE.
 func run(ctx context.Context, conn *pgx.Conn, sql string) string {
 	results := conn.PgConn().Exec(ctx, sql)

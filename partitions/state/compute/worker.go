@@ -41,6 +41,7 @@ type Worker struct {
 	// where a refusal decides nothing.
 	made   memory.Hold
 	budget *memory.Budget
+	arrays memory.Hold // of the row that had the most elements, since Rest
 }
 
 // Open has the worker take from the memory of a node, and wait for its turns; see Close.
@@ -54,15 +55,40 @@ func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 // Close gives back what it has.
 func (w *Worker) Close() {
 	w.Rest()
-	w.made.Account = nil
+	w.made.Account, w.arrays.Account = nil, nil
 }
 
 // reserve takes the memory of a value that is about to be made (expr.Env.Reserve).
 func (w *Worker) reserve(bytes int64) error {
+	w.openAccount()
+	return w.made.Add(w.Context(), bytes)
+}
+
+func (w *Worker) openAccount() {
 	if w.made.Account == nil {
 		w.made.Account = w.budget.Open()
+		w.arrays.Account = w.made.Account
 	}
-	return w.made.Add(w.Context(), bytes)
+}
+
+// DecodeArray implements datum.ArrayDecoder. Beside the log it takes the memory first, and heeds the end of the call.
+func (w *Worker) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
+	stop := w.Env.Interrupt
+	if bytes := int64(elements) * datum.SlotBytes; w.Env.Reserve != nil && bytes > w.arrays.Bytes() {
+		w.openAccount()
+		if err := w.arrays.Set(w.Context(), bytes); err != nil {
+			return datum.Null, err
+		}
+	}
+	if stop == nil || elements < datum.ManyElements {
+		d, _, err := datum.DecodeDatum(encoded)
+		return d, err
+	}
+	own := slices.Clone(encoded) // the row may be gone before the step ends
+	return turns.Aside(stop, func() (datum.Datum, error) {
+		d, _, err := datum.DecodeDatum(own)
+		return d, err
+	})
 }
 
 // Context is that of the call.
@@ -80,6 +106,12 @@ func (w *Worker) Rest() {
 		w.room = nil
 	}
 	w.made.Release()
+	if w.arrays.Bytes() > 0 {
+		clear(w.Row)
+		clear(w.Double)
+		clear(w.both)
+		w.arrays.Release()
+	}
 	w.made.Account.Close()
 }
 

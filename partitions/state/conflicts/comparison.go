@@ -157,7 +157,7 @@ type compared struct {
 
 // accepts reports whether an object belongs to the range.
 func (c *Comparison) accepts(of *compared, id object.ID, r objects.Record) (bool, error) {
-	if err := of.t.Decode(r, c.Worker.Row, of.needed, c.Schema.Partition); err != nil {
+	if err := of.t.Decode(c.Worker, r, c.Worker.Row, of.needed, c.Schema.Partition); err != nil {
 		return false, err
 	}
 	if of.exact != nil && !indexes.Entered(of.exact, of.r.Lookup, id, &c.Worker.Env) {

@@ -36,7 +36,7 @@ func Use(t *schema.Table, w *compute.Worker, prog *compute.Program, row []byte) 
 // sumOf is the sum of some columns of a row.
 func sumOf(t *schema.Table, w *compute.Worker, row []byte, columns datum.Columns) (uint64, error) {
 	w.Double = compute.Resize(w.Double, t.Columns)
-	if err := datum.DecodeRow(row, w.Double, columns, t.Missing); err != nil {
+	if err := datum.DecodeRowBy(w, row, w.Double, columns, t.Missing); err != nil {
 		return 0, err
 	}
 	var sum uint64

@@ -3,6 +3,7 @@ package indexes
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -40,7 +41,7 @@ func (d *Writer) Of(t *schema.Table, row []byte) []byte {
 func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	d.row = compute.Resize(d.row, t.Width)
 	d.env.Row = d.row
-	broken := datum.DecodeRow(row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
+	broken := datum.DecodeRowBy(shortArrays{}, row, d.row[:t.Columns], t.Indexed, t.Missing) != nil
 	for _, n := range t.Indexes {
 		key, ok := append(d.key[:0], index.Unknown), true
 		if !broken {
@@ -57,6 +58,21 @@ func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 		dst = append(binary.AppendUvarint(dst, uint64(len(d.key))), d.key...)
 	}
 	return dst
+}
+
+// maxElements bounds the elements of a row's arrays that indexes read. It is part of what logs mean.
+const maxElements = 1 << 16
+
+// shortArrays refuses more: the entries of such a row are index.Unknown.
+type shortArrays struct{}
+
+// DecodeArray implements datum.ArrayDecoder.
+func (shortArrays) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
+	if elements > maxElements {
+		return datum.Null, errors.New("too many elements")
+	}
+	d, _, err := datum.DecodeDatum(encoded)
+	return d, err
 }
 
 // entry is what one index has of an object. Without keys there is no entry.

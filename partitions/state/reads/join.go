@@ -294,7 +294,7 @@ func (t *joinedTable) insert(row []datum.Datum) int64 {
 	at := int32(len(t.next))
 	size := int64(16 + 48*len(t.columns))
 	for _, c := range t.columns {
-		t.values = append(t.values, row[c])
+		t.values, size = append(t.values, row[c]), size+int64(datum.Elements(row[c:c+1]))*datum.SlotBytes
 	}
 	before, found := t.first[string(t.key)]
 	if !found {
@@ -335,7 +335,7 @@ func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more boo
 		if err := w.Env.Spend(compute.RowWork + int64(len(it.Record.Row))); err != nil {
 			return err
 		}
-		if err := t.t.Decode(it.Record, w.Row[t.Base:t.Base+t.t.Width], t.needed, j.q.schema.Partition); err != nil {
+		if err := t.t.Decode(w, it.Record, w.Row[t.Base:t.Base+t.t.Width], t.needed, j.q.schema.Partition); err != nil {
 			return err
 		}
 		if ok, err = w.Holds(t.Filter); err != nil {

@@ -26,7 +26,7 @@ func (o overlay) check(t *schema.Table) error {
 		if o[i].Row == nil {
 			continue
 		}
-		if err := datum.DecodeRow(o[i].Row, row, nil, t.Missing); err != nil {
+		if err := datum.DecodeRowPart(nil, o[i].Row, row, datum.Columns{}, t.Missing); err != nil {
 			return pgerror.New(pgerror.InternalError, "malformed overlay: %v", err)
 		}
 	}

@@ -298,7 +298,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	q.prog = prog
 	if q.desk == nil {
 		q.desk = q.m.desk()
-		q.worker, q.scope = &q.desk.worker, &q.desk.scope
+		q.worker, q.scope, q.reader.Arrays = &q.desk.worker, &q.desk.scope, &q.desk.worker
 	}
 	if !q.tail.found {
 		var err error

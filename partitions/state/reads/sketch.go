@@ -187,7 +187,7 @@ func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each
 func (s *sketch) accepts(r objects.Record) (bool, error) {
 	w := s.o.Worker
 	w.Env.Row = w.Row
-	if err := s.o.Table.Decode(r, w.Row, s.o.Prog.Needed, s.o.Schema.Partition); err != nil {
+	if err := s.o.Table.Decode(w, r, w.Row, s.o.Prog.Needed, s.o.Schema.Partition); err != nil {
 		return false, err
 	}
 	return w.Holds(s.o.Prog.Filter)

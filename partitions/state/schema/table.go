@@ -93,8 +93,8 @@ func NewTable(desc *catalog.Table) (*Table, error) {
 
 // Decode decodes the needed columns of a stored row into row, whose length is at
 // least the table's width, and fills the system columns.
-func (t *Table) Decode(r objects.Record, row []datum.Datum, needed datum.Columns, p object.PartitionID) error {
-	if err := datum.DecodeRow(r.Row, row[:t.Columns], needed, t.Missing); err != nil {
+func (t *Table) Decode(arrays datum.ArrayDecoder, r objects.Record, row []datum.Datum, needed datum.Columns, p object.PartitionID) error {
+	if err := datum.DecodeRowBy(arrays, r.Row, row[:t.Columns], needed, t.Missing); err != nil {
 		return err
 	}
 	t.SetSystem(row, r, p)

@@ -51,7 +51,7 @@ func (o *Writing) conflict(c *Cell) error {
 	if err := o.on.Load(c); err != nil {
 		return StorageError(err)
 	}
-	if err := o.Table.Decode(c.Record, w.Double[:o.Table.Width], nil, o.Schema.Partition); err != nil {
+	if err := o.Table.Decode(w, c.Record, w.Double[:o.Table.Width], nil, o.Schema.Partition); err != nil {
 		return err
 	}
 	w.Env.Row = w.Double

@@ -190,14 +190,14 @@ func (o *Writing) change(c *Cell) error {
 // where that is not in what was read of it.
 func (o *Writing) decodeNeeded(c *Cell) error {
 	row, needed := o.Worker.Row, o.Prog.Needed
-	err := o.Table.Decode(c.Record, row, needed, o.Schema.Partition)
+	err := o.Table.Decode(o.Worker, c.Record, row, needed, o.Schema.Partition)
 	if err == nil || c.Record.More == 0 {
 		return err
 	}
 	if err := o.on.Load(c); err != nil {
 		return StorageError(err)
 	}
-	return o.Table.Decode(c.Record, row, needed, o.Schema.Partition)
+	return o.Table.Decode(o.Worker, c.Record, row, needed, o.Schema.Partition)
 }
 
 // update computes Set over Env.Row, the object's row (followed by EXCLUDED for DO
@@ -281,7 +281,7 @@ func (o *Writing) partial(r objects.Record) bool {
 func (o *Writing) decode(r objects.Record) error {
 	row := o.Worker.Row
 	if !o.partial(r) {
-		return o.Table.Decode(r, row, nil, o.Schema.Partition)
+		return o.Table.Decode(o.Worker, r, row, nil, o.Schema.Partition)
 	}
 	read := slices.Clone(o.Prog.Read)
 	for i, columns := range o.Table.Checked {
@@ -290,7 +290,7 @@ func (o *Writing) decode(r objects.Record) error {
 		}
 		read[i] |= columns
 	}
-	if err := datum.DecodeRowPart(r.Row, row[:o.Table.Columns], read, o.Table.Missing); err != nil {
+	if err := datum.DecodeRowPart(o.Worker, r.Row, row[:o.Table.Columns], read, o.Table.Missing); err != nil {
 		return err
 	}
 	o.Table.SetSystem(row, r, o.Schema.Partition)
@@ -306,7 +306,7 @@ func (o *Writing) test(of objects.Record) error {
 		return err
 	}
 	whole := make([]datum.Datum, o.Table.Columns)
-	if row, big := command.AppendRow(nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRow(row, whole, nil, nil) == nil {
+	if row, big := command.AppendRow(nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRowBy(o.Worker, row, whole, nil, nil) == nil {
 		copy(env.Row, whole)
 		err = o.Table.Rules.Test(env)
 	}

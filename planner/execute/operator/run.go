@@ -36,11 +36,11 @@ func (r *Runtime) encode(row []datum.Datum) ([]byte, error) {
 		if err := r.Env.Spend(bytes); err != nil {
 			return nil, err
 		}
-		if bytes > r.widest {
-			if err := r.Held.Add(r.Context(), copies*(bytes-r.widest)); err != nil {
+		if size := bytes + int64(datum.Elements(row))*datum.SlotBytes/2; size > r.widest { // the tuple has no slots
+			if err := r.Held.Add(r.Context(), copies*(size-r.widest)); err != nil {
 				return nil, err
 			}
-			r.widest, r.encoded = bytes, slices.Grow(r.encoded[:0], int(bytes)+8*len(row))
+			r.widest, r.encoded = size, slices.Grow(r.encoded[:0], int(bytes)+8*len(row))
 		}
 	}
 	r.encoded = datum.AppendTuple(r.encoded[:0], row)
