@@ -62,7 +62,7 @@ func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *comm
 			return c.service.read(ctx, node, p, q, false)
 		}
 		if request == nil {
-			request = command.AppendRead(binary.AppendUvarint(make([]byte, 0, 256), uint64(p)), q)
+			request = command.AppendRead(ctx, binary.AppendUvarint(make([]byte, 0, 256), uint64(p)), q)
 		}
 		answer, err := c.call(ctx, node, methodRead, request)
 		if err != nil {

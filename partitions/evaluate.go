@@ -235,7 +235,7 @@ func (c *Client) evaluate(ctx context.Context, p object.PartitionID, e *command.
 		local: func(following bool) (*command.Evaluation, error) {
 			return c.service.evaluate(ctx, p, e, following)
 		},
-		encode: func(dst []byte) []byte { return command.AppendEvaluate(dst, e) },
+		encode: func(dst []byte) []byte { return command.AppendEvaluate(ctx, dst, e) },
 		decode: command.DecodeEvaluation,
 		leader: e.View.Lock != nil,
 	})
@@ -256,7 +256,7 @@ func (c *Client) Validate(ctx context.Context, p object.PartitionID, v *command.
 		local: func(following bool) (*command.Validation, error) {
 			return c.service.validate(ctx, p, v, following)
 		},
-		encode: func(dst []byte) []byte { return command.AppendValidate(dst, v) },
+		encode: func(dst []byte) []byte { return command.AppendValidate(ctx, dst, v) },
 		decode: command.DecodeValidation,
 	})
 }

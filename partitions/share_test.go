@@ -39,7 +39,7 @@ func TestPartsAreCutAndPutTogether(t *testing.T) {
 		last := -1
 		for more, rests := true, 0; more; {
 			c := &s.chunks[0]
-			if n := len(command.AppendValidate(nil, &command.Validate{Part: c.part})); n > 2*chunkBytes {
+			if n := len(command.AppendValidate(nil, nil, &command.Validate{Part: c.part})); n > 2*chunkBytes {
 				t.Fatalf("round %d: a chunk of %d bytes", round, n)
 			}
 			written := len(c.part.Effects)

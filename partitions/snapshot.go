@@ -236,7 +236,7 @@ func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Re
 	if q.View.Pin.Node == s.c.node && s.c.service != nil {
 		return s.c.service.readPinned(ctx, p, &q)
 	}
-	answer, err := s.c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(partitionRequest(p), &q))
+	answer, err := s.c.call(ctx, q.View.Pin.Node, methodRead, command.AppendRead(ctx, partitionRequest(p), &q))
 	if err != nil {
 		return nil, pinLost(ctx, err)
 	}
@@ -258,7 +258,7 @@ func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *comman
 	if q.View.Pin.Node == s.c.node && s.c.service != nil {
 		return s.c.service.evaluatePinned(ctx, p, &q)
 	}
-	answer, err := s.c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluate(partitionRequest(p), &q))
+	answer, err := s.c.call(ctx, q.View.Pin.Node, methodEvaluate, command.AppendEvaluate(ctx, partitionRequest(p), &q))
 	if err != nil {
 		return nil, pinLost(ctx, err)
 	}

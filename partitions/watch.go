@@ -55,6 +55,9 @@ func (c *Client) watch(node object.NodeID) *watch {
 // call is Network.Call that does not outlast the node's life. An error is
 // cluster.ErrInterrupted where the node may have acted on the call.
 func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, request []byte) ([]byte, error) {
+	if err := ctx.Err(); err != nil { // the request may not have been encoded to its end
+		return nil, err
+	}
 	if node == "" {
 		return nil, &cluster.NotLeader{}
 	}

@@ -3,12 +3,15 @@ package planner
 import (
 	"context"
 	"runtime/metrics"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/planner/execute/memory"
 )
 
@@ -155,6 +158,69 @@ func TestWritingOfRowsCanBeEnded(t *testing.T) {
 		_, err := c.s.Query(ctx, session.Text{SQL: step[0]}, 0, 1, &cancelling{s: c.s, cancel: cancel})
 		if c.end(t.Context(), err); (err == nil) != (step[1] == "") || err != nil && sqlState(err) != step[1] {
 			t.Errorf("%s: %v", step[0], err)
+		}
+	}
+}
+
+// fused is a context that ends when it has been looked at so often.
+type fused struct {
+	context.Context
+	cancel context.CancelFunc
+	left   atomic.Int64
+}
+
+func (c *fused) Err() error {
+	if c.left.Add(-1) < 0 {
+		c.cancel()
+	}
+	return c.Context.Err()
+}
+
+// Wherever a statement over long values is cancelled, it gives the right answer or has no effect.
+func TestCancelAtEachLook(t *testing.T) {
+	const (
+		arrays = "(SELECT g, array_fill(7, '{20000}') || g / 2 a FROM generate_series(1, 3) g OFFSET 0) x"
+		filled = "array_fill(1000, '{20000}')"
+		reset  = "DELETE FROM w; INSERT INTO w VALUES (1, " + filled + ")"
+		state  = "SELECT id, cardinality(a) FROM w ORDER BY id"
+	)
+	disk, err := spill.Open(spill.Config{Dir: t.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, newBackend(t, memory.New(1), Config{Disk: disk}), nil)
+	defer c.s.Close()
+	c.do(t, "CREATE TABLE w (id int PRIMARY KEY, a int[]); SET work_mem = 64")
+	for _, sql := range []string{
+		"SELECT count(*) FROM (SELECT DISTINCT a FROM " + arrays + ") y",
+		"SELECT g FROM " + arrays + " ORDER BY a DESC, g",
+		"SELECT (max(a))[20001] FROM " + arrays,
+		"WITH y AS MATERIALIZED (SELECT * FROM " + arrays + ") SELECT y.g, z.g FROM y JOIN y z USING (a) ORDER BY 1, 2",
+		"INSERT INTO w VALUES (2, " + filled + ") RETURNING a",
+		"UPDATE w SET a = a || 1 RETURNING a",
+		"WITH d AS (DELETE FROM w RETURNING a) SELECT a FROM d, generate_series(1, 3)",
+		"INSERT INTO w SELECT min(g) + 1, a FROM " + arrays + " GROUP BY a",
+	} {
+		c.do(t, reset)
+		before := c.do(t, state)
+		answer := c.do(t, sql)
+		after := c.do(t, state)
+		for looks := int64(0); ; looks += 1 + looks/16 {
+			c.do(t, reset)
+			ctx := &fused{}
+			ctx.Context, ctx.cancel = context.WithCancel(t.Context())
+			ctx.left.Store(looks)
+			err := c.query(ctx, sql)
+			got, want := c.take(), after
+			if err != nil {
+				want = before
+			}
+			if err != nil && !strings.Contains(got, pgerror.QueryCanceled) || err == nil && strings.TrimSpace(got) != strings.TrimSpace(answer) || c.do(t, state) != want {
+				t.Fatalf("%s\ncancelled at look %d: %.200s\nthe table: %s", sql, looks, got, c.do(t, state))
+			}
+			if ctx.left.Load() >= 0 {
+				break
+			}
 		}
 	}
 }

@@ -128,7 +128,11 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 			if err != nil {
 				return nil, bind.At(err, a)
 			}
-			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: datum.TextOf(value, types[i], s.now.format)}
+			written := datum.AppendTextLong(nil, value, types[i], &format, format.Meter)
+			if err := datum.Spent(format.Meter, len(written)); err != nil {
+				return nil, err
+			}
+			a = &ast.Literal{Pos: text.Pos, Kind: ast.String, Text: string(written)}
 		}
 		query.Items = append(query.Items, ast.SelectItem{Expr: &ast.Cast{X: a, Type: nameOf(s.catalog(), types[i])}})
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
+	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/memory"
@@ -186,13 +187,17 @@ func (l largeStatement) run(b *testing.B) (*stopwatch, error) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	backend, err := New(Config{}, Dependencies{Executor: x, Catalog: world, Policies: world})
+	disk, err := spill.Open(spill.Config{Dir: b.TempDir(), Bytes: 1 << 30})
+	if err != nil {
+		b.Fatal(err)
+	}
+	backend, err := New(Config{Disk: disk}, Dependencies{Executor: x, Catalog: world, Policies: world})
 	if err != nil {
 		b.Fatal(err)
 	}
 	c := connect(b, backend, nil)
 	defer c.s.Close()
-	if err := c.query(b.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb, a int[]); INSERT INTO t VALUES (-1, 1)"); err != nil {
+	if err := c.query(b.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb, a int[]); CREATE TABLE k (v text PRIMARY KEY); INSERT INTO t VALUES (-1, 1)"); err != nil {
 		b.Fatal(err)
 	}
 	runtime.GC()
@@ -287,6 +292,18 @@ var largeStatements = []largeStatement{
 	{"literal-64MB", "SELECT '«7900000|äöüß|»'", ""},
 	{"array-encoded", "INSERT INTO t (id, a) VALUES (1, $1)", "{«1000000|#|,»}"},
 	{"array-decoded", "INSERT INTO t (id, a) VALUES (1, array_fill(1000, '{1000000}')); COMMIT; SELECT a FROM t", ""},
+	{"array-sorted", "SET work_mem = 64; SELECT cardinality(a) FROM (SELECT array_fill(g, '{1300000}') a FROM generate_series(1000, 1002) g ORDER BY random()) x", ""},
+	{"array-joined", "SET work_mem = '1GB'; WITH x AS MATERIALIZED (SELECT g, array_fill(g::text, '{1000000}') a FROM generate_series(1, 2) g) SELECT cardinality(x.a), cardinality(y.a) FROM x JOIN x y USING (g)", ""},
+	{"array-distinct", "SELECT count(*) FROM (SELECT DISTINCT array_fill(g / 2 * 1.5, '{1000000}') FROM generate_series(1, 3) g) x", ""},
+	{"array-constant", "SELECT 1 FROM t WHERE n = ANY ('{«1300000|#|,»}')", ""},
+	{"array-modified", "UPDATE t SET a = array_fill(g, '{1300000}') FROM generate_series(1000, 1000) g", ""},
+	{"text-sorted", "SET work_mem = 64; SELECT length(v) FROM (SELECT repeat(g::text, 30000000) v FROM generate_series(10, 12) g ORDER BY random()) x", ""},
+	{"text-distinct", "SET work_mem = '1GB'; SELECT count(*) FROM (SELECT DISTINCT repeat((g / 2)::text, 60000000) FROM generate_series(1, 3) g) x", ""},
+	{"text-key", "SELECT FROM k WHERE v = repeat('a', 60000000) OR v > repeat('b', 60000000)", ""},
+	{"text-refused", "INSERT INTO t (v) VALUES (repeat('a', 60000000))", ""},
+	{"array-refused", "INSERT INTO t (a) VALUES (array_fill(1000, '{1300000}'))", ""},
+	{"array-max", "SELECT cardinality(max(array_fill(g / 2 * 1.5, '{1000000}'))) FROM generate_series(1, 3) g", ""},
+	{"array-tracked", "BEGIN; SELECT FROM t WHERE n = ANY ((SELECT array_fill(1.5, '{1000000}'))::numeric[])", ""},
 	{"numeric-float", "SELECT $1::numeric::float8", "«13000|1234567890|»"},
 	{"numeric-sqrt", "SELECT sqrt($1::numeric) > 0", "«13000|1234567890|»"},
 	{"reads", "BEGIN; SELECT 1 FROM t WHERE id IN («400000|#|,»); SELECT 1 FROM t WHERE id IN («9|#|,»); SELECT 1 FROM t", ""},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // ErrMalformed is in the chain of every error of this package's decoders: the
@@ -257,11 +258,9 @@ func (r *reader) spans() []Span {
 	return spans
 }
 
-func appendContext(dst []byte, c *Context) []byte {
-	dst = appendUint(dst, uint64(len(c.Params)))
-	for _, p := range c.Params {
-		dst = datum.AppendDatum(dst, p)
-	}
+// appendContext encodes a Context. Where stop, which may be nil, has failed, what it returns means nothing.
+func appendContext(stop turns.Stopper, dst []byte, c *Context) []byte {
+	dst, _ = datum.AppendTupleLong(stop, dst, c.Params)
 	dst = appendString(dst, c.Format)
 	return appendUint(dst, c.Seed)
 }

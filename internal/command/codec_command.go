@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Kinds of bodies in logs and on the wire. Append only.
@@ -86,7 +87,7 @@ func (r *reader) commandID() object.CommandID {
 func AppendBody(dst []byte, body Body) []byte {
 	switch b := body.(type) {
 	case *Write:
-		return appendWrite(append(dst, kindWrite), b)
+		return appendWrite(nil, append(dst, kindWrite), b)
 	case *Depart:
 		if len(b.Locked) > 0 {
 			dst = appendIDs(append(dst, kindDepartLocked), b.Locked)
@@ -310,7 +311,7 @@ func appendArrivalRevisions(dst []byte, objects []Arrival) []byte {
 // writeHome is Write.Home, beside the byte's OnConflict.
 const writeHome = 0x80
 
-func appendWrite(dst []byte, w *Write) []byte {
+func appendWrite(stop turns.Stopper, dst []byte, w *Write) []byte {
 	conflict := byte(w.Conflict)
 	if w.Home {
 		conflict |= writeHome
@@ -321,7 +322,7 @@ func appendWrite(dst []byte, w *Write) []byte {
 	dst = appendTargets(dst, w.Targets)
 	dst = appendSpans(dst, w.Spans)
 	dst = appendString(dst, w.Program)
-	dst = appendContext(dst, &w.Context)
+	dst = appendContext(stop, dst, &w.Context)
 	if w.Lookup != nil {
 		dst = appendLookup(dst, w.Lookup)
 	}

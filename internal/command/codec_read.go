@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Bits of the flags of a read. Append only.
@@ -14,8 +15,8 @@ const (
 	readCheckIndexes
 )
 
-// AppendRead encodes a read.
-func AppendRead(dst []byte, q *Read) []byte {
+// AppendRead encodes a read. Where stop, which may be nil, has failed, what it returns means nothing.
+func AppendRead(stop turns.Stopper, dst []byte, q *Read) []byte {
 	dst = appendUint(dst, uint64(q.Table))
 	dst = appendUint(dst, uint64(q.Schema))
 	dst = appendTargets(dst, q.Targets)
@@ -23,7 +24,7 @@ func AppendRead(dst []byte, q *Read) []byte {
 	flags := flag(q.Reverse, readReverse) | flag(q.Home, readHome) | flag(q.Lookup != nil, readLookup) | flag(q.CheckIndexes, readCheckIndexes)
 	dst = append(dst, flags)
 	dst = appendString(dst, q.Program)
-	dst = appendContext(dst, &q.Context)
+	dst = appendContext(stop, dst, &q.Context)
 	dst = binary.AppendVarint(dst, q.Limit)
 	dst = binary.AppendVarint(dst, q.MaxStaleness)
 	dst = appendUint(dst, uint64(max(q.ChunkBytes, 0)))
@@ -31,7 +32,7 @@ func AppendRead(dst []byte, q *Read) []byte {
 		dst = appendLookup(dst, q.Lookup)
 	}
 	if !q.View.isZero() {
-		dst = appendView(dst, &q.View)
+		dst = appendView(stop, dst, &q.View)
 	}
 	return dst
 }

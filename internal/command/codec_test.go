@@ -141,12 +141,12 @@ func TestAnswersComeBack(t *testing.T) {
 			t.Errorf("%v\n%+v\n%+v", err, got, o)
 		}
 	}
-	if got, err := DecodeRead(AppendRead(nil, exampleRead())); err != nil || !equal(got, exampleRead()) {
+	if got, err := DecodeRead(AppendRead(nil, nil, exampleRead())); err != nil || !equal(got, exampleRead()) {
 		t.Errorf("%v %+v", err, got)
 	}
 	home := exampleRead()
 	home.Home = true
-	if got, err := DecodeRead(AppendRead(nil, home)); err != nil || !equal(got, home) {
+	if got, err := DecodeRead(AppendRead(nil, nil, home)); err != nil || !equal(got, home) {
 		t.Errorf("%v %+v", err, got)
 	}
 	if got, err := DecodeChunk(AppendChunk(nil, exampleChunk())); err != nil || !equal(got, exampleChunk()) {
@@ -227,11 +227,11 @@ func FuzzDecodeOutcome(f *testing.F) {
 }
 
 func FuzzDecodeRead(f *testing.F) {
-	f.Add(AppendRead(nil, exampleRead()), AppendChunk(nil, exampleChunk()))
+	f.Add(AppendRead(nil, nil, exampleRead()), AppendChunk(nil, exampleChunk()))
 	f.Fuzz(func(t *testing.T, read, chunk []byte) {
 		if q, err := DecodeRead(read); err == nil {
-			again, err := DecodeRead(AppendRead(nil, q))
-			if err != nil || !bytes.Equal(AppendRead(nil, q), AppendRead(nil, again)) {
+			again, err := DecodeRead(AppendRead(nil, nil, q))
+			if err != nil || !bytes.Equal(AppendRead(nil, nil, q), AppendRead(nil, nil, again)) {
 				t.Fatalf("%v: %+v, again %+v", err, q, again)
 			}
 		}

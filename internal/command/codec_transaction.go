@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 func appendTransaction(dst []byte, t object.TransactionID) []byte {
@@ -84,7 +85,7 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 	dst = appendTransaction(dst, p.Transaction)
 	dst = appendPartitions(dst, p.Participants)
 	dst = appendTransaction(dst, p.Owner)
-	dst = appendPart(dst, &p.Part)
+	dst = appendPart(nil, dst, &p.Part)
 	if p.Evaluated != nil {
 		dst = appendEvaluated(dst, p.Evaluated)
 	}
@@ -150,7 +151,7 @@ func (r *reader) prepare() *Prepare {
 }
 
 // appendPart encodes a part, length first.
-func appendPart(dst []byte, p *Part) []byte {
+func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
 	start := len(dst)
 	dst = appendUint(dst, uint64(len(p.Tables)))
 	for _, t := range p.Tables {
@@ -162,7 +163,7 @@ func appendPart(dst []byte, p *Part) []byte {
 		dst = appendUint(dst, uint64(g.Table))
 		dst = appendSpans(dst, g.Spans)
 		dst = appendString(dst, g.Program)
-		dst = appendContext(dst, &g.Context)
+		dst = appendContext(stop, dst, &g.Context)
 		print := g.Print
 		if g.Home { // there is no negative count otherwise
 			print.Count = ^print.Count
@@ -173,7 +174,7 @@ func appendPart(dst []byte, p *Part) []byte {
 	dst = appendUint(dst, uint64(len(p.Writes)))
 	for _, w := range p.Writes {
 		at := len(dst)
-		dst = nest(appendWrite(dst, w), at)
+		dst = nest(appendWrite(stop, dst, w), at)
 	}
 	for i := range p.Ranges {
 		if l := p.Ranges[i].Lookup; l != nil {

@@ -87,7 +87,7 @@ func TestViewsComeBack(t *testing.T) {
 	q := exampleRead()
 	for _, v := range []View{exampleView(), {}, {Track: true}, {Pin: Pin{Node: "n", ID: 1}}, {Checks: &Part{}}} {
 		q.View = v
-		b := AppendRead(nil, q)
+		b := AppendRead(nil, nil, q)
 		if got, err := DecodeRead(b); err != nil || !equal(got, q) {
 			t.Errorf("%v\n%+v\n%+v", err, got, q)
 		}
@@ -95,7 +95,7 @@ func TestViewsComeBack(t *testing.T) {
 			t.Errorf("a byte more: %v", err)
 		}
 		e := &Evaluate{Write: examplePart().Writes[0], View: v}
-		if got, err := DecodeEvaluate(AppendEvaluate(nil, e)); err != nil || !equal(got, e) {
+		if got, err := DecodeEvaluate(AppendEvaluate(nil, nil, e)); err != nil || !equal(got, e) {
 			t.Errorf("%v\n%+v\n%+v", err, got, e)
 		}
 	}
@@ -119,7 +119,7 @@ func TestAnswersOutsideTheLogComeBack(t *testing.T) {
 		}
 	}
 	question := &Validate{Part: *examplePart(), Since: Since{Index: 3, Most: 4}}
-	if got, err := DecodeValidate(AppendValidate(nil, question)); err != nil || !equal(got, question) {
+	if got, err := DecodeValidate(AppendValidate(nil, nil, question)); err != nil || !equal(got, question) {
 		t.Errorf("%v %+v", err, got)
 	}
 	answer := &Validation{Vote: Vote{Conflict: &Conflict{ID: "a"}}, Changes: Changes{Index: 1, All: true}}
@@ -194,14 +194,14 @@ func TestRetiredKinds(t *testing.T) {
 // encoders.
 func FuzzDecodeView(f *testing.F) {
 	v := exampleView()
-	f.Add(AppendEvaluate(nil, &Evaluate{Write: examplePart().Writes[0], View: v}),
+	f.Add(AppendEvaluate(nil, nil, &Evaluate{Write: examplePart().Writes[0], View: v}),
 		AppendEvaluation(nil, &Evaluation{Effects: examplePart().Effects, Result: &Result{}}),
-		AppendPinned(nil, examplePinned()), AppendValidate(nil, &Validate{Part: *examplePart()}))
+		AppendPinned(nil, examplePinned()), AppendValidate(nil, nil, &Validate{Part: *examplePart()}))
 	f.Fuzz(func(t *testing.T, evaluate, evaluation, pinned, validate []byte) {
-		comesBack(t, evaluate, DecodeEvaluate, AppendEvaluate)
+		comesBack(t, evaluate, DecodeEvaluate, func(dst []byte, e *Evaluate) []byte { return AppendEvaluate(nil, dst, e) })
 		comesBack(t, evaluation, DecodeEvaluation, AppendEvaluation)
 		comesBack(t, pinned, DecodePinned, AppendPinned)
-		comesBack(t, validate, DecodeValidate, AppendValidate)
+		comesBack(t, validate, DecodeValidate, func(dst []byte, v *Validate) []byte { return AppendValidate(nil, dst, v) })
 	})
 }
 

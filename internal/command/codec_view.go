@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Bits of the flags of a view. Append only.
@@ -17,7 +18,7 @@ func (v *View) isZero() bool {
 }
 
 // appendView encodes a view, length first.
-func appendView(dst []byte, v *View) []byte {
+func appendView(stop turns.Stopper, dst []byte, v *View) []byte {
 	start := len(dst)
 	flags := flag(v.Track, viewTracks) | flag(v.Checks != nil, viewChecks) | flag(v.Lock != nil, viewLocks) |
 		flag(v.Since != (Since{}), viewSince)
@@ -35,7 +36,7 @@ func appendView(dst []byte, v *View) []byte {
 		dst = appendUint(dst, uint64(v.Overlay[i].Version))
 	}
 	if v.Checks != nil {
-		dst = appendPart(dst, v.Checks)
+		dst = appendPart(stop, dst, v.Checks)
 	}
 	if v.Lock != nil {
 		dst = AppendLockRequest(dst, v.Lock)
@@ -110,9 +111,9 @@ func (r *reader) changes() Changes {
 	return c
 }
 
-// AppendValidate encodes a Validate.
-func AppendValidate(dst []byte, v *Validate) []byte {
-	return appendPart(appendSince(dst, v.Since), &v.Part)
+// AppendValidate encodes a Validate; for stop see AppendRead.
+func AppendValidate(stop turns.Stopper, dst []byte, v *Validate) []byte {
+	return appendPart(stop, appendSince(dst, v.Since), &v.Part)
 }
 
 // DecodeValidate is the inverse of AppendValidate. Rows and programs belong to b.
@@ -145,11 +146,11 @@ func DecodeValidation(b []byte) (*Validation, error) {
 	return &Validation{Vote: *vote, Changes: changes}, nil
 }
 
-// AppendEvaluate encodes an Evaluate.
-func AppendEvaluate(dst []byte, e *Evaluate) []byte {
+// AppendEvaluate encodes an Evaluate; for stop see AppendRead.
+func AppendEvaluate(stop turns.Stopper, dst []byte, e *Evaluate) []byte {
 	start := len(dst)
-	dst = nest(appendWrite(dst, e.Write), start)
-	return appendView(dst, &e.View)
+	dst = nest(appendWrite(stop, dst, e.Write), start)
+	return appendView(stop, dst, &e.View)
 }
 
 // DecodeEvaluate is the inverse of AppendEvaluate. Rows and programs belong to b.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // A transaction over several partitions is one Part for each. Prepare has a part
@@ -120,9 +121,9 @@ type Used struct {
 
 // UsedSum is the sum of a row in which the columns that are not used are NULL. It is part of what a Prepare means, so it is
 // the same on each replica and in each version. The row is encoded into room.
-func UsedSum(row []datum.Datum, room []byte) (sum uint64, encoded []byte) {
-	encoded = datum.AppendRow(room[:0], row)
-	return max(xxhash.Sum64(encoded), 1), encoded
+func UsedSum(stop turns.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
+	encoded, err = datum.AppendRowLong(stop, room[:0], row)
+	return max(xxhash.Sum64(encoded), 1), encoded, err
 }
 
 // Equal reports whether two are the same.

@@ -267,7 +267,7 @@ func TestRowsInPart(t *testing.T) {
 		}
 	}
 	tuple := []Datum{list[3], NewInt(3), list[0], Null, list[1], list[2]}
-	if got := AppendColumns(nil, into, []int{3, 5, 0, 6, 1, 2}); string(got) != string(AppendTuple(nil, tuple)) {
+	if got, _ := AppendColumns(nil, nil, into, []int{3, 5, 0, 6, 1, 2}); string(got) != string(AppendTuple(nil, tuple)) {
 		t.Errorf("some columns are %x", got)
 	}
 	into[4] = NewInt(into[4].Int() + into[0].Int())

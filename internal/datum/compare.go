@@ -188,15 +188,23 @@ func Hash(seed uint64, d Datum) uint64 {
 	case KindJSONB:
 		return hashJSONB(h, d.s, nil)
 	case KindArray, KindRecord:
-		for _, e := range d.x.arr.Elems {
-			h = Hash(h, e)
-		}
-		for _, dim := range d.x.arr.Dims {
-			h = mix(h ^ uint64(uint32(dim.Len))<<32 ^ uint64(uint32(dim.Lower)))
-		}
-		return h
+		return hashElements(h, &d.x.arr, nil)
 	}
 	return mix(h ^ uint64(d.n))
+}
+
+func hashElements(h uint64, a *Array, m Meter) uint64 {
+	pace, done := pace{meter: m}, 0
+	for i := range a.Elems {
+		if done += a.Elems[i].cost(); pace.reached(done) != nil {
+			return h
+		}
+		h = HashLong(h, a.Elems[i], m)
+	}
+	for _, dim := range a.Dims {
+		h = mix(h ^ uint64(uint32(dim.Len))<<32 ^ uint64(uint32(dim.Lower)))
+	}
+	return h
 }
 
 func hashKind(seed uint64, k Kind) uint64 { return mix(seed ^ uint64(k)*0x9e3779b97f4a7c15) }

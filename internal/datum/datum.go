@@ -2,9 +2,9 @@ package datum
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/cockroachdb/apd/v3"
 
@@ -218,19 +218,15 @@ func NewArrayDims(elem Type, dims []Dim, elems []Datum) Datum {
 	return Datum{kind: KindArray, x: &extra{arr: Array{Elem: elem.WithMod(-1), Dims: dims, Elems: elems}}}
 }
 
-// Clone returns the value with memory of its own: see RowReader.
-func (d Datum) Clone() Datum {
-	d.s = strings.Clone(d.s)
-	if d.kind == KindArray || d.kind == KindRecord {
-		x := &extra{arr: d.x.arr, row: d.x.row}
-		x.arr.Elems = slices.Clone(x.arr.Elems)
-		for i := range x.arr.Elems {
-			x.arr.Elems[i] = x.arr.Elems[i].Clone()
-		}
-		d.x = x
-	}
-	return d
+// Memory names what a value takes beside its slot: values that share that have the same. It keeps that memory alive.
+type Memory struct {
+	text  *byte
+	bytes int
+	extra *extra
 }
+
+// Memory returns the name of the value's memory.
+func (d Datum) Memory() Memory { return Memory{unsafe.StringData(d.s), len(d.s), d.x} }
 
 // IsNull reports whether the value is NULL.
 func (d Datum) IsNull() bool { return d.kind == KindNull }

@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"cmp"
 	"math"
 	"strings"
 
@@ -36,14 +37,26 @@ const (
 // no encoding is the prefix of another, so that parts can be strung together
 // and the encoding of the first columns is a prefix of all keys that begin with
 // these values (see PrefixEnd). json and jsonb are refused with 0A000.
+//
+// Of a value that takes MaxKeyPart bytes or more only the beginning is encoded. No stored key is so long, and it
+// orders among those as the whole value would.
 func AppendKey(dst []byte, d Datum, t Type) ([]byte, error) {
+	if len(d.s) > MaxKeyPart || d.kind == KindArray {
+		key, err := appendLongKey(nil, &d, t, MaxKeyPart, nil) // dst would escape
+		return append(dst, key...), err
+	}
+	return appendShortKey(dst, &d, t)
+}
+
+// appendShortKey encodes what is no array.
+func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	switch d.kind {
 	case KindNull:
 		return append(dst, keyNull), nil
 	case KindInt, KindDate, KindTime, KindTimestamp, KindTimestampTZ:
 		return appendKeyInt(dst, d.n), nil
 	case KindText, KindBytes:
-		dst = AppendKeyPrefix(dst, d)
+		dst = AppendKeyPrefix(dst, *d)
 		return append(dst, 0, 1), nil
 	case KindCIText:
 		return append(AppendKeyPrefix(dst, Datum{s: strings.ToLower(d.s)}), 0, 1), nil
@@ -52,7 +65,7 @@ func AppendKey(dst []byte, d Datum, t Type) ([]byte, error) {
 	case KindUUID:
 		return appendUint64(appendUint64(append(dst, keyHead), uint64(d.n)), uint64(d.m)), nil
 	case KindEnum:
-		return append(AppendKeyPrefix(appendKeyInt(dst, d.n), d), 0, 1), nil
+		return append(AppendKeyPrefix(appendKeyInt(dst, d.n), *d), 0, 1), nil
 	case KindFloat:
 		return appendUint64(append(dst, keyHead), floatKey(math.Float64frombits(uint64(d.n)))), nil
 	case KindInterval:
@@ -61,17 +74,47 @@ func AppendKey(dst []byte, d Datum, t Type) ([]byte, error) {
 	case KindNumeric:
 		var buf apd.Decimal
 		return appendNumericKey(dst, d.decimal(&buf)), nil
-	case KindArray:
-		return appendArrayKey(dst, &d.x.arr)
 	}
 	return dst, pgerror.NotSupported("a key of type %s", t)
+}
+
+// MaxKeyPart is the size from which on AppendKey cuts a value.
+const MaxKeyPart = 64 << 10
+
+// AppendWholeKey is AppendKey that cuts nothing. It fails where the meter, which may be nil, refuses.
+func AppendWholeKey(dst []byte, d Datum, t Type, m Meter) ([]byte, error) {
+	return appendLongKey(dst, &d, t, math.MaxInt, m)
+}
+
+// appendLongKey encodes no more of a value when the key has reached a length.
+func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, err error) {
+	switch {
+	case d.kind == KindArray:
+		return appendArrayKey(dst, &d.x.arr, end, m)
+	case d.kind != KindText && d.kind != KindBytes && d.kind != KindCIText:
+		return appendShortKey(dst, d, t)
+	}
+	room := end - len(dst)
+	dst = append(dst, keyHead)
+	for piece := range d.pieces(m) {
+		piece = piece[:min(len(piece), room)]
+		if dst, err = grow(m, dst, 2*len(piece)+2); err != nil {
+			return dst, err
+		}
+		if dst, room = appendKeyBytes(dst, piece), room-len(piece); room == 0 {
+			break
+		}
+	}
+	return append(dst, 0, 1), Spent(m, len(d.s))
 }
 
 // AppendKeyPrefix appends the beginning that the encodings of all texts (or
 // byteas) have that begin with the given one: for LIKE 'abc%'.
 func AppendKeyPrefix(dst []byte, d Datum) []byte {
-	dst = append(dst, keyHead)
-	s := d.s
+	return appendKeyBytes(append(dst, keyHead), d.s[:min(len(d.s), MaxKeyPart)])
+}
+
+func appendKeyBytes(dst []byte, s string) []byte {
 	for {
 		i := strings.IndexByte(s, 0)
 		if i < 0 {
@@ -228,14 +271,21 @@ func appendNumericKey(dst []byte, d *apd.Decimal) []byte {
 	return dst
 }
 
-func appendArrayKey(dst []byte, a *Array) ([]byte, error) {
-	var err error
-	for _, e := range a.Elems {
-		if e.kind == KindArray {
+func appendArrayKey(dst []byte, a *Array, end int, m Meter) (_ []byte, err error) {
+	pace := pace{meter: m, told: len(dst)}
+	for i := range a.Elems {
+		if a.Elems[i].kind == KindArray {
 			return dst, pgerror.NotSupported("a key of arrays of arrays")
 		}
-		if dst, err = AppendKey(append(dst, keyHead), e, a.Elem); err != nil {
+		if dst, err = grow(m, dst, 32); err == nil {
+			dst, err = appendLongKey(append(dst, keyHead), &a.Elems[i], a.Elem, end, m)
+		}
+		if err = cmp.Or(err, pace.reached(len(dst))); err != nil {
 			return dst, err
+		}
+		if len(dst) >= end {
+			a = &Array{Dims: []Dim{{Len: int32(i + 1), Lower: 1}}}
+			break
 		}
 	}
 	dst = appendKeyInt(append(dst, 0), int64(len(a.Dims)))

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // RowType says what the fields of a row are called, and of which types they are. It is never changed.
@@ -126,16 +127,22 @@ func compareRecord(a, b []Datum, m Meter) int {
 	return cmpOrdered(len(a), len(b))
 }
 
-// appendRecordPayload: the number of fields, the name and type of each, the fields.
+// appendRecordPayload: the type, then the fields.
 func appendRecordPayload(dst []byte, d Datum) []byte {
 	t, fields := d.Record()
-	dst = binary.AppendUvarint(dst, uint64(len(fields)))
+	dst = appendRowType(dst, t)
+	for _, v := range fields {
+		dst = AppendDatum(dst, v)
+	}
+	return dst
+}
+
+// appendRowType: the number of fields, the name and type of each.
+func appendRowType(dst []byte, t *RowType) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(t.Names)))
 	for i, name := range t.Names {
 		dst = append(binary.AppendUvarint(dst, uint64(len(name))), name...)
 		dst = binary.AppendVarint(binary.AppendUvarint(dst, uint64(t.Types[i].OID)), int64(t.Types[i].Mod))
-	}
-	for _, v := range fields {
-		dst = AppendDatum(dst, v)
 	}
 	return dst
 }
@@ -166,7 +173,7 @@ func decodeRowType(b []byte) (*RowType, []byte, error) {
 	return t, b, nil
 }
 
-func decodeRecord(b []byte, how decoding) (Datum, error) {
+func decodeRecord(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	if how/inRecord >= maxRecordDepth {
 		return Datum{}, malformed("rows are nested too deep")
 	}
@@ -175,10 +182,10 @@ func decodeRecord(b []byte, how decoding) (Datum, error) {
 		return Datum{}, err
 	}
 	fields := make([]Datum, len(t.Names))
+	if b, err = decodeValues(stop, fields, b, how&^(inArray|inPlace)+inRecord); err != nil {
+		return Datum{}, err
+	}
 	for i := range fields {
-		if b, err = decodeDatum(&fields[i], b, how&^(inArray|inPlace)+inRecord); err != nil {
-			return Datum{}, err
-		}
 		if k := fields[i].kind; k != KindNull && k != t.Types[i].Kind() {
 			return Datum{}, malformed("field of another type")
 		}

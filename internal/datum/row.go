@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/apd/v3"
+
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // ErrMalformed is in the chain of every error of the decoders of stored values:
@@ -68,14 +70,8 @@ func AppendDatum(dst []byte, d Datum) []byte {
 			return append(dst, d.s...)
 		}
 		return appendTagged(dst, tagText, d.s)
-	case KindBytes:
-		return appendTagged(dst, tagBytes, d.s)
-	case KindCIText:
-		return appendTagged(dst, tagCIText, d.s)
-	case KindJSON:
-		return appendTagged(dst, tagJSON, d.s)
-	case KindJSONB:
-		return appendTagged(dst, tagJSONB, d.s)
+	case KindBytes, KindCIText, KindJSON, KindJSONB:
+		return appendTagged(dst, d.sizedTag(), d.s)
 	case KindUUID:
 		dst = binary.BigEndian.AppendUint64(append(dst, tagUUID), uint64(d.n))
 		return binary.BigEndian.AppendUint64(dst, uint64(d.m))
@@ -105,6 +101,23 @@ func AppendDatum(dst []byte, d Datum) []byte {
 		return append(dst, d.s...)
 	}
 	return append(dst, tagNull)
+}
+
+// sizedTag is the tag of a value that is no number, and is written behind its length.
+func (d *Datum) sizedTag() byte {
+	if d.kind == KindText && d.n > 0 {
+		return tagChar
+	}
+	return sizedTags[d.kind]
+}
+
+var sizedTags = [...]byte{KindText: tagText, KindBytes: tagBytes, KindCIText: tagCIText, KindJSON: tagJSON, KindJSONB: tagJSONB,
+	KindEnum: tagEnum, KindArray: tagArray, KindRecord: tagRecord}
+
+// isSized reports whether the length of its value follows a tag.
+func isSized(tag byte) bool {
+	const sized = 1<<tagNumeric | 1<<tagText | 1<<tagBytes | 1<<tagJSON | 1<<tagJSONB | 1<<tagArray | 1<<tagEnum | 1<<tagChar | 1<<tagCIText | 1<<tagRecord
+	return uint32(sized)>>tag&1 == 1
 }
 
 func appendInt(dst []byte, n int64) []byte {
@@ -177,15 +190,20 @@ func appendNumericPayload(dst []byte, d *apd.Decimal) []byte {
 	return dst
 }
 
-// appendArrayPayload: OID of the elements, number of dimensions, each one's length
-// and lower bound, the elements.
-func appendArrayPayload(dst []byte, a *Array) []byte {
+// appendArrayHead: OID of the elements, number of dimensions, each one's length and lower bound.
+func appendArrayHead(dst []byte, a *Array) []byte {
 	dst = binary.AppendUvarint(dst, uint64(a.Elem.OID))
 	dst = binary.AppendUvarint(dst, uint64(len(a.Dims)))
 	for _, dim := range a.Dims {
 		dst = binary.AppendUvarint(dst, uint64(dim.Len))
 		dst = binary.AppendVarint(dst, int64(dim.Lower))
 	}
+	return dst
+}
+
+// appendArrayPayload: the head, then the elements.
+func appendArrayPayload(dst []byte, a *Array) []byte {
+	dst = appendArrayHead(dst, a)
 	for i := range a.Elems {
 		if cap(dst)-len(dst) < 16 { // append would copy a long array five times
 			dst = slices.Grow(dst, (len(a.Elems)-i)*min(4+len(a.Elems[i].s), 16))
@@ -231,17 +249,22 @@ func (d *Datum) extraEncoded() int64 {
 	return int64(d.x.dec.Coeff.BitLen()/8+len(d.x.arr.Elems)) + TupleBytes(d.x.arr.Elems)
 }
 
-// AppendColumns is AppendTuple of some columns of a row; they may be as DecodeRowPart has them.
-func AppendColumns(dst []byte, row []Datum, columns []int) []byte {
+// AppendColumns is AppendTupleLong of some columns of a row; they may be as DecodeRowPart has them.
+func AppendColumns(stop turns.Stopper, dst []byte, row []Datum, columns []int) (_ []byte, err error) {
 	dst = binary.AppendUvarint(dst, uint64(len(columns)))
 	for _, c := range columns {
-		if v := &row[c]; v.kind == kindEncoded {
+		switch v := &row[c]; {
+		case v.x != nil || len(dst)+len(v.s) > meterBytes:
+			if dst, err = AppendValuesLong(stop, dst, row[c:c+1]); err != nil {
+				return dst, err
+			}
+		case v.kind == kindEncoded:
 			dst = append(dst, v.s...)
-		} else {
+		default:
 			dst = AppendDatum(dst, *v)
 		}
 	}
-	return dst
+	return dst, nil
 }
 
 // rowFormat is the first byte of a stored row. A row of another format begins

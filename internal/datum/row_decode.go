@@ -3,9 +3,12 @@ package datum
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"unsafe"
 
 	"github.com/cockroachdb/apd/v3"
+
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // DecodeDatum is the inverse of AppendDatum; it returns what follows the value.
@@ -95,7 +98,7 @@ func decodeDatum(d *Datum, b []byte, how decoding) (rest []byte, err error) {
 		*d, b, err = decodeInterval(b)
 		return b, err
 	}
-	*d, b, err = decodeSized(tag, b, how)
+	*d, b, err = decodeSized(nil, tag, b, how)
 	return b, err
 }
 
@@ -126,12 +129,19 @@ func decodeInterval(b []byte) (Datum, []byte, error) {
 }
 
 // decodeSized decodes a value whose length precedes it.
-func decodeSized(tag byte, b []byte, how decoding) (Datum, []byte, error) {
+func decodeSized(stop turns.Stopper, tag byte, b []byte, how decoding) (Datum, []byte, error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
 		return Datum{}, nil, malformed("too short")
 	}
 	payload, rest := b[n:n+int(size)], b[n+int(size):]
+	if size > meterBytes && how&inPlace == 0 && tag != tagArray && tag != tagRecord {
+		var err error
+		if payload, err = turns.Append(stop, nil, payload); err != nil {
+			return Datum{}, nil, err
+		}
+		how |= inPlace
+	}
 	switch tag {
 	case tagText:
 		return NewText(how.text(payload)), rest, nil
@@ -162,10 +172,10 @@ func decodeSized(tag byte, b []byte, how decoding) (Datum, []byte, error) {
 		if how&inArray != 0 {
 			return Datum{}, nil, malformed("array in an array")
 		}
-		d, err := decodeArray(payload, how)
+		d, err := decodeArray(stop, payload, how)
 		return d, rest, err
 	case tagRecord:
-		d, err := decodeRecord(payload, how)
+		d, err := decodeRecord(stop, payload, how)
 		return d, rest, err
 	}
 	return Datum{}, nil, malformed("unknown kind of value")
@@ -254,24 +264,28 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	return a, int(total), b, nil
 }
 
-func decodeArray(b []byte, how decoding) (Datum, error) {
+// decodeArray decodes an array's payload. Where it can be stopped it also finds the size of a long one.
+func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {
 		return Datum{}, err
 	}
 	x := &extra{arr: head}
-	if total > 0 {
-		x.arr.Elems = make([]Datum, total)
+	if x.arr.Elems, err = turns.Grow(stop, x.arr.Elems, total); err != nil {
+		return Datum{}, err
 	}
-	for i := range x.arr.Elems {
-		if b, err = decodeDatum(&x.arr.Elems[i], b, how&^inPlace|inArray); err != nil {
-			return Datum{}, err
-		}
+	x.arr.Elems = x.arr.Elems[:total]
+	if b, err = decodeValues(stop, x.arr.Elems, b, how&^inPlace|inArray); err != nil {
+		return Datum{}, err
 	}
 	if len(b) > 0 {
 		return Datum{}, malformed("bytes are left over")
 	}
-	return Datum{kind: KindArray, x: x}, nil
+	d := Datum{kind: KindArray, x: x}
+	if stop != nil {
+		err = d.Measure(stopperMeter{stop})
+	}
+	return d, err
 }
 
 // skipDatum returns what follows a value.
@@ -299,14 +313,15 @@ func skipDatum(b []byte) ([]byte, error) {
 			return skipVarints(b, 1)
 		case tagInterval:
 			return skipVarints(b, 3)
-		case tagNumeric, tagText, tagBytes, tagJSON, tagJSONB, tagArray, tagEnum, tagChar, tagCIText, tagRecord:
+		default:
+			if !isSized(tag) {
+				return nil, malformed("unknown kind of value")
+			}
 			v, n := binary.Uvarint(b)
 			if n <= 0 || v > uint64(len(b)-n) {
 				return nil, malformed("too short")
 			}
 			size = n + int(v)
-		default:
-			return nil, malformed("unknown kind of value")
 		}
 	}
 	if size > len(b) {
@@ -328,7 +343,12 @@ func skipVarints(b []byte, count int) ([]byte, error) {
 
 // DecodeTuple is the inverse of AppendTuple for all of b: it appends the values
 // to into and returns it. The values do not keep b.
-func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(b, into, copied) }
+func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(nil, b, into, copied) }
+
+// DecodeTupleLong is DecodeTuple that fails soon after stop, which may be nil, does.
+func DecodeTupleLong(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
+	return decodeTuple(stop, b, into, copied)
+}
 
 // GobEncode implements gob.GobEncoder.
 func (d Datum) GobEncode() ([]byte, error) { return AppendTuple(nil, []Datum{d}), nil }
@@ -343,21 +363,20 @@ func (d *Datum) GobDecode(b []byte) error {
 	return nil
 }
 
-// DecodeTupleInPlace is DecodeTuple for a b that does not change any more: texts and their like point into it.
-func DecodeTupleInPlace(b []byte, into []Datum) ([]Datum, error) {
-	return decodeTuple(b, into, inPlace)
+// DecodeTupleInPlace is DecodeTupleLong for a b that does not change any more: texts and their like point into it.
+func DecodeTupleInPlace(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
+	return decodeTuple(stop, b, into, inPlace)
 }
 
-func decodeTuple(b []byte, into []Datum, how decoding) ([]Datum, error) {
+func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decoding) ([]Datum, error) {
 	count, b, err := decodeCount(b)
 	if err != nil {
 		return into, err
 	}
-	for range count {
-		into = append(into, Datum{})
-		if b, err = decodeDatum(&into[len(into)-1], b, how); err != nil {
-			return into, err
-		}
+	first := len(into)
+	into = slices.Grow(into, count)[:first+count]
+	if b, err = decodeValues(stop, into[first:], b, how); err != nil {
+		return into, err
 	}
 	if len(b) > 0 {
 		return into, malformed("bytes are left over")
@@ -371,22 +390,6 @@ func decodeCount(b []byte) (int, []byte, error) {
 		return 0, nil, malformed("number of values")
 	}
 	return int(count), b[n:], nil
-}
-
-// HasLongArray reports whether a tuple has an array that may be of ManyElements, or more.
-func HasLongArray(tuple []byte) bool {
-	if len(tuple) < ManyElements {
-		return false
-	}
-	_, b, err := decodeCount(tuple)
-	nested := 0
-	for err == nil && len(b) > 0 {
-		value := b
-		if b, err = skipDatum(b); value[0] == tagArray || value[0] == tagRecord {
-			nested += len(value) - len(b)
-		}
-	}
-	return nested >= ManyElements
 }
 
 // fewElements take less than a megabyte.

@@ -94,9 +94,6 @@ func (d Datum) ElemsAre(kind Kind) bool {
 	return true
 }
 
-// ManyElements take about a millisecond to encode or decode.
-const ManyElements = 1 << 16
-
 // Elements counts the elements of the arrays, and the fields of the rows, among values.
 func Elements(values []Datum) (n int) {
 	for i := range values {

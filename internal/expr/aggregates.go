@@ -25,12 +25,12 @@ func (f *fold) Merge(p []datum.Datum) error {
 	if len(p) < 1 || p[0].IsNull() {
 		return nil
 	}
-	if f.state.IsNull() {
-		f.state = p[0].Clone()
-		return nil
-	}
 	var err error
-	f.state, err = f.step(f.state, p[0])
+	if f.state.IsNull() {
+		f.state, err = p[0].Clone(nil)
+	} else {
+		f.state, err = f.step(f.state, p[0])
+	}
 	return err
 }
 
@@ -53,7 +53,7 @@ func startMin(env *Env, _ *Aggregate) Accumulator { return &extreme{env: env, si
 func (x *extreme) Add(args []datum.Datum) error { return x.Merge(args) }
 
 func (x *extreme) Merge(p []datum.Datum) error {
-	if len(p) < 1 || p[0].IsNull() || !x.state.IsNull() && x.sign*datum.Compare(p[0], x.state) <= 0 {
+	if len(p) < 1 || p[0].IsNull() || !x.state.IsNull() && x.sign*datum.CompareLong(p[0], x.state, x.env) <= 0 {
 		return nil
 	}
 	if more := datum.TupleBytes(p[:1]) - x.told; more > smallValue {
@@ -62,8 +62,9 @@ func (x *extreme) Merge(p []datum.Datum) error {
 		}
 		x.told += more
 	}
-	x.state = p[0].Clone()
-	return nil
+	var err error
+	x.state, err = p[0].Clone(x.env)
+	return err
 }
 
 func startBoolAnd(*Env, *Aggregate) Accumulator {

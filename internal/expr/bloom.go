@@ -53,8 +53,7 @@ func (c *Call) inBloom(env *Env) (bool, error) {
 	if err != nil || filter.IsNull() || len(filter.ByteString()) < 8 {
 		return err == nil, err
 	}
-	env.untilLook -= callWork
 	b := filter.ByteString()
 	at, bits := bloomBits(env, *v, len(b))
-	return binary.LittleEndian.Uint64([]byte(b[at:at+8]))&bits == bits, nil
+	return binary.LittleEndian.Uint64([]byte(b[at:at+8]))&bits == bits, env.Spend(callWork)
 }

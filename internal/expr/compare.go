@@ -28,9 +28,9 @@ func (e *Env) Equal(a, b datum.Datum) bool {
 
 // Hash is datum.Hash; it spends what it reads.
 func (e *Env) Hash(seed uint64, d datum.Datum) uint64 {
-	if d.Kind() == datum.KindJSONB {
+	size := weight(&d)
+	if _ = e.Spend(size / 4); size > smallValue || d.Kind() == datum.KindJSONB || d.Kind() == datum.KindArray {
 		return datum.HashLong(seed, d, e)
 	}
-	_ = e.Spend(weight(&d) / 4)
 	return datum.Hash(seed, d)
 }

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -54,7 +55,11 @@ func AppendWithin(ctx context.Context, dst []byte, e Expr) []byte {
 	if e == nil {
 		return append(dst, 0)
 	}
-	dst = e.appendHead(dst)
+	if c, ok := e.(*Const); ok {
+		dst = c.appendWithin(ctx, dst)
+	} else {
+		dst = e.appendHead(dst)
+	}
 	kids := e.children()
 	dst = binary.AppendUvarint(dst, uint64(len(kids)))
 	for _, c := range kids {
@@ -193,9 +198,9 @@ func (r *reader) datum() datum.Datum {
 	if r.err != nil {
 		return datum.Datum{}
 	}
-	d, rest, err := datum.DecodeDatum(r.b)
+	d, rest, err := datum.DecodeDatumLong(r.ctx, r.b)
 	if err != nil {
-		r.fail(malformed())
+		r.fail(cmp.Or(r.ctx.Err(), malformed()))
 		return d
 	}
 	r.b = rest
@@ -219,9 +224,13 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-func (e *Const) appendHead(dst []byte) []byte {
-	return datum.AppendDatum(appendType(append(dst, tagConst), e.Typ), e.Value)
+func (e *Const) appendHead(dst []byte) []byte { return e.appendWithin(context.Background(), dst) }
+
+func (e *Const) appendWithin(ctx context.Context, dst []byte) []byte {
+	dst, _ = datum.AppendValuesLong(ctx, appendType(append(dst, tagConst), e.Typ), []datum.Datum{e.Value})
+	return dst
 }
+
 func (e *Column) appendHead(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, tagColumn), uint64(e.Index))
 	return appendString(appendType(dst, e.Typ), e.Name)

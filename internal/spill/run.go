@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // BufferBytes is the size of a buffer: each run has one while it is written, and each of its readers.
@@ -141,7 +143,10 @@ func (r *Reader) Next() ([]byte, bool, error) {
 	if err != nil || len(part) == int(size) {
 		return part, err == nil, err
 	}
-	r.record = append(r.record[:0], part...)
+	if r.record, err = turns.Grow(r.run.space, r.record[:0], int(size)); err != nil {
+		return nil, false, err
+	}
+	r.record = append(r.record, part...)
 	for len(r.record) < int(size) {
 		if part, err = r.part(int(size) - len(r.record)); err != nil {
 			return nil, false, err
@@ -177,6 +182,9 @@ func (r *Reader) rest() ([]byte, error) {
 func (r *Reader) load(number int) error {
 	if r.loaded == number+1 {
 		return nil
+	}
+	if err := r.run.space.Err(); err != nil {
+		return err
 	}
 	if r.block == nil {
 		r.block = make([]byte, BufferBytes)

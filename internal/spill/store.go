@@ -73,6 +73,9 @@ func (a *Account) take(bytes int64) error {
 
 // Space is what one statement has on disk. It belongs to one goroutine.
 type Space struct {
+	// Interrupt, if not nil, is asked before each block is written or read: a record may have thousands.
+	Interrupt func() error
+
 	account *Account
 	held    *memory.Hold // what buffers are counted in
 	file    *os.File     // nil until something is written
@@ -89,18 +92,36 @@ func (a *Account) Space(held *memory.Hold) *Space {
 	return &Space{account: a, held: held}
 }
 
+// manyBlocks take the kernel a millisecond or two to free: no statement waits for more.
+const manyBlocks = 256
+
 // Close removes all runs. It may be called again, and on a nil Space.
 func (s *Space) Close() {
 	if s == nil || s.file == nil {
 		return
 	}
-	_ = s.file.Close() // nothing of it is wanted any more
+	if s.blocks < manyBlocks {
+		_ = s.file.Close() // nothing of it is wanted any more
+	} else {
+		go s.file.Close()
+	}
 	_ = s.account.take(-s.blocks * BufferBytes)
 	s.file, s.blocks, s.free = nil, 0, nil
 }
 
+// Err is the error of Interrupt.
+func (s *Space) Err() error {
+	if s.Interrupt == nil {
+		return nil
+	}
+	return s.Interrupt()
+}
+
 // write puts a block somewhere and returns its place.
 func (s *Space) write(block []byte) (int64, error) {
+	if err := s.Err(); err != nil {
+		return 0, err
+	}
 	if s.file == nil {
 		if err := s.open(); err != nil {
 			return 0, err

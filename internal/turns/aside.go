@@ -78,12 +78,26 @@ func Grow[T any](stop Stopper, list []T, n int) ([]T, error) {
 		return append(make([]T, 0, room), list...), nil
 	}
 	grown, err := Aside(stop, func() ([]T, error) { return make([]T, 0, room), nil })
-	for err == nil && len(grown) < len(list) {
-		grown = append(grown, list[len(grown):min(len(list), len(grown)+LargeBytes/16/size)]...)
-		err = stop.Err()
+	if err == nil {
+		grown, err = Append(stop, grown, list)
 	}
 	if err != nil {
 		return list, err
 	}
 	return grown, nil
+}
+
+// Append is append for lists that may be large: see Grow. After an error the list may have some of more.
+func Append[T any](stop Stopper, list, more []T) (_ []T, err error) {
+	piece := LargeBytes / 16 / int(unsafe.Sizeof(list[0]))
+	if stop == nil || len(list)+len(more) <= piece {
+		return append(list, more...), nil
+	}
+	for list, err = Grow(stop, list, len(more)); err == nil && len(more) > piece; err = stop.Err() {
+		list, more = append(list, more[:piece]...), more[piece:]
+	}
+	if err != nil {
+		return list, err
+	}
+	return append(list, more...), nil
 }

@@ -52,8 +52,8 @@ func FuzzApply(f *testing.F) {
 }
 
 func FuzzQuery(f *testing.F) {
-	f.Add(command.AppendRead(nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1}))
-	f.Add(command.AppendRead(nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1,
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(), Limit: -1}))
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1,
 		Targets: []command.Target{{ID: idOf(staticTable, 1)}, {ID: idOf(staticTable, 99), Version: 4}}}))
 	fx := loaded(f, 20)
 	f.Fuzz(func(t *testing.T, b []byte) {

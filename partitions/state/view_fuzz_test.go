@@ -32,9 +32,9 @@ func fuzzedView() command.View {
 
 // Whatever can be decoded is answered: no panic, and no error but that of a statement.
 func FuzzViews(f *testing.F) {
-	f.Add(command.AppendRead(nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(),
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable), Program: projectAll(),
 		Limit: -1, ChunkBytes: 9, View: fuzzedView()}))
-	f.Add(command.AppendRead(nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1, View: fuzzedView(),
+	f.Add(command.AppendRead(nil, nil, &command.Read{Table: staticTable, Schema: schemaVersion, Program: projectAll(), Limit: 1, View: fuzzedView(),
 		Targets: []command.Target{{ID: idOf(staticTable, 3)}, {ID: idOf(staticTable, 5)}, {ID: idOf(staticTable, 99), Version: 4}}}))
 	fx, pinned := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -59,12 +59,12 @@ func FuzzViews(f *testing.F) {
 func FuzzEvaluate(f *testing.F) {
 	w := increment(staticTable, 3, 0)
 	w.Schema = schemaVersion
-	f.Add(command.AppendEvaluate(nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
 	w = create(staticTable, 7, 1, 0)
 	w.Schema, w.Conflict, w.Program = schemaVersion, command.ConflictUpdates, incrementProgram()
-	f.Add(command.AppendEvaluate(nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
 	w = &command.Write{Kind: command.Delete, Table: staticTable, Schema: schemaVersion, Spans: wholeTable(staticTable)}
-	f.Add(command.AppendEvaluate(nil, &command.Evaluate{Write: w, View: fuzzedView()}))
+	f.Add(command.AppendEvaluate(nil, nil, &command.Evaluate{Write: w, View: fuzzedView()}))
 	fx, pinned := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := command.DecodeEvaluate(b)
@@ -84,7 +84,7 @@ func FuzzEvaluate(f *testing.F) {
 }
 
 func FuzzValidate(f *testing.F) {
-	f.Add(command.AppendValidate(nil, &command.Validate{Part: *fuzzedView().Checks, Since: command.Since{Index: 1, Most: 9}}))
+	f.Add(command.AppendValidate(nil, nil, &command.Validate{Part: *fuzzedView().Checks, Since: command.Since{Index: 1, Most: 9}}))
 	fx, _ := fuzzed(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := command.DecodeValidate(b)

@@ -184,7 +184,9 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 	var room []byte
 	for i := range rows {
 		r, use := &rows[i], command.Used{Columns: used}
-		use.Sum, room = command.UsedSum(r.values, room)
+		if use.Sum, room, err = command.UsedSum(ctx, r.values, room); err != nil {
+			return false, interrupted(ctx, err)
+		}
 		print.Read(r.id, footprint.Place{Location: r.at}, r.revision, use)
 	}
 	for _, x := range b.indexes {

@@ -122,9 +122,9 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 		if err := look(ctx, i); err != nil {
 			return nil, err
 		}
-		values, err := datum.DecodeTuple(w.output.rows[i].row, nil)
+		values, err := datum.DecodeTupleLong(ctx, w.output.rows[i].row, nil)
 		if err != nil || len(values) < w.output.told {
-			return nil, internalError("a partition's row: %v", err)
+			return nil, interrupted(ctx, internalError("a partition's row: %v", err))
 		}
 		values = values[len(values)-w.output.told:]
 		if w.cmd.Kind == command.Delete {
@@ -180,7 +180,7 @@ func (e *Execution) upholdKeys(ctx context.Context, c *constraints, changes []ro
 				}
 				var err error
 				if values, ok := valuesOf(change.new, k.Columns); ok {
-					err = e.later(ctx, c.table, k.OID, deferredKey{values: string(datum.AppendTuple(nil, values))})
+					err = e.deferKey(ctx, c.table, k, values, false)
 				} else {
 					err = e.matchFull(c.table, k, change.new)
 				}

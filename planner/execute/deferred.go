@@ -76,6 +76,15 @@ func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint 
 	return t.keep(ctx)
 }
 
+// deferKey is later of the values of a foreign key; lost says that a parent had them.
+func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, values []datum.Datum, lost bool) error {
+	tuple, err := datum.AppendTupleLong(ctx, nil, values)
+	if err != nil {
+		return interrupted(ctx, err)
+	}
+	return e.later(ctx, child, k.OID, deferredKey{values: string(tuple), lost: lost})
+}
+
 // SetConstraints is SET CONSTRAINTS: of some constraints, or of all where keys is nil. Those that are not
 // deferred any more are checked now.
 func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
@@ -197,9 +206,9 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 		return e.toClient(err)
 	}
 	for i, key := range keys {
-		values, err := datum.DecodeTuple([]byte(key.values), nil)
+		values, err := datum.DecodeTupleLong(ctx, []byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
-			return internalError("a deferred key: %v", err)
+			return interrupted(ctx, internalError("a deferred key: %v", err))
 		}
 		rows[i].new = make([]datum.Datum, width)
 		for n, c := range k.Columns {

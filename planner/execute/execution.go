@@ -410,8 +410,14 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if e.rows == nil || e.ended {
 		return nil, false, nil
 	}
+	if e.tookEffect() {
+		ctx = context.Background() // its client would hear that it was cancelled
+	}
 	e.env.Interrupt = ctx
 	row, ok, err := e.rows.Next(ctx)
+	if err == nil {
+		err = e.env.Spend(1) // a comparison or a hash that was ended has no error of its own
+	}
 	if err != nil {
 		e.ended, e.touches = true, nil
 		return nil, false, e.toClient(e.interrupted(err))
@@ -464,14 +470,13 @@ func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Ro
 	return e.run.Gather(ctx, rows)
 }
 
-// Changed reports whether the statement has changed something.
-func (e *Execution) Changed() bool {
+// tookEffect reports whether the statement has written, and committed. All its rows are computed then.
+func (e *Execution) tookEffect() bool {
 	switch e.plan.Root.(type) {
-	case *plan.CreateTable, *plan.Drop, *plan.ChangeSchema, *plan.ChangeEntries, *plan.Truncate, *plan.AlterTable, *plan.ChangeDefinitions, *plan.ChangePolicy, *plan.ChangePartition,
-		*plan.ChangeRoles, *plan.Grant:
-		return true
+	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
+		return e.tx == nil
 	}
-	return e.affected > 0
+	return e.tx == nil && e.plan.Changes()
 }
 
 // Close ends the execution. It may be called again.

@@ -144,7 +144,7 @@ func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 	}
 	names, texts := make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		names[i], texts[i] = t.Columns[c].Name, datum.TextOf(values[i], t.Columns[c].Type, e.env.Format)
+		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextLong(nil, values[i], t.Columns[c].Type, e.env.Format, &e.env))
 	}
 	return command.KeyText(names, texts)
 }
@@ -171,7 +171,7 @@ func (e *Execution) followParents(ctx context.Context, c *constraints, changes [
 					continue
 				}
 				if action == catalog.NoAction && e.tx.defers(r.Key.OID, r.Key.Deferrable, r.Key.Deferred) {
-					if err := e.later(ctx, r.Table, r.Key.OID, deferredKey{values: string(datum.AppendTuple(nil, lost.old)), lost: true}); err != nil {
+					if err := e.deferKey(ctx, r.Table, r.Key, lost.old, true); err != nil {
 						return err
 					}
 					continue

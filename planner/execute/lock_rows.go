@@ -247,8 +247,13 @@ func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 		if !there && (s.Lock.Skips() || r.plan.Limit != nil && e.tx.opts.ReadCommitted) {
 			continue
 		}
-		_, own := e.tx.print.Own(row.ids[table])
-		if was, is = datum.AppendRow(was[:0], t.Row(row.values)), datum.AppendRow(is[:0], now); !own && !bytes.Equal(was, is) {
+		if was, err = datum.AppendTupleLong(ctx, was[:0], t.Row(row.values)); err == nil {
+			is, err = datum.AppendTupleLong(ctx, is[:0], now)
+		}
+		if err != nil {
+			return interrupted(ctx, err)
+		}
+		if _, own := e.tx.print.Own(row.ids[table]); !own && !bytes.Equal(was, is) {
 			r.changed = s.Table
 		}
 		r.batch = append(r.batch, row)

@@ -223,7 +223,11 @@ func (s *moveSearch) candidate(row []datum.Datum) (candidate, error) {
 	}
 	if s.to == 0 {
 		c.values = operator.Clone(row[:last])
-		c.bytes = int64(len(datum.AppendRow(nil, c.values)))
+		encoded, err := datum.AppendRowLong(s.e.env.Interrupt, nil, c.values)
+		if err != nil {
+			return c, err
+		}
+		c.bytes = int64(len(encoded))
 		key = make([]datum.Datum, len(s.m.Table.PrimaryKey))
 		for i, column := range s.m.Table.PrimaryKey {
 			key[i] = c.values[column]

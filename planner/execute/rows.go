@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
@@ -30,35 +29,13 @@ func (r *encodedRows) Close() { r.rows = nil }
 // decodeRow decodes a row that a partition sent into the room of the last one. In place, its texts are part of what
 // was sent.
 func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
-	decode := datum.DecodeTuple
+	decode := datum.DecodeTupleLong
 	if inPlace {
 		decode = datum.DecodeTupleInPlace
 	}
-	if datum.HasLongArray(b) {
-		return decodeAside(ctx, b, width)
-	}
-	row, err := decode(b, room[:0])
-	return checkDecoded(row, err, width)
-}
-
-// decodeAside is decodeRow by turns.Aside. It also finds the sizes of the arrays.
-func decodeAside(ctx context.Context, b []byte, width int) ([]datum.Datum, error) {
-	row, err := turns.Aside(ctx, func() ([]datum.Datum, error) {
-		row, err := datum.DecodeTuple(b, nil)
-		for _, v := range row {
-			_ = v.Measure(nil)
-		}
-		return checkDecoded(row, err, width)
-	})
+	row, err := decode(ctx, b, room[:0])
 	if err != nil {
-		return nil, interrupted(ctx, err)
-	}
-	return row, nil
-}
-
-func checkDecoded(row []datum.Datum, err error, width int) ([]datum.Datum, error) {
-	if err != nil {
-		return row, internalError("a partition's row: %w", err)
+		return row, interrupted(ctx, internalError("a partition's row: %w", err))
 	}
 	if len(row) != width {
 		return row, internalError("a partition's row has %d columns, not %d", len(row), width)

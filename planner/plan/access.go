@@ -230,7 +230,7 @@ func (a *Access) one(env *expr.Env, alt *Alternative) (Objects, error) {
 		if !ok {
 			return Objects{}, nil
 		}
-		if key, err = appendKey(key, d, t); err != nil {
+		if key, err = datum.AppendKey(key, d, t); err != nil {
 			return Objects{}, err
 		}
 	}

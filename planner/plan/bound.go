@@ -129,6 +129,7 @@ func (b *Bound) edge(env *expr.Env, t datum.Type, lower bool) (edge, error) {
 		return last, nil
 	}
 	key, err := datum.AppendKey(nil, v, t)
+	inclusive = inclusive || len(key) >= datum.MaxKeyPart // it is cut, and stands for all values that begin so
 	// A lower bound begins behind the value unless it is inclusive; an upper one
 	// ends behind it if it is.
 	if lower != inclusive {

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // rowRules are what a table says of each of its rows, decoded once for a plan.
@@ -78,16 +77,8 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	if err != nil {
 		return Created{}, err
 	}
-	row, err := encodeRow(env, values)
+	row, err := command.AppendRow(env.Interrupt, nil, values)
 	return Created{ID: id, Row: row, Values: values, Serial: drawn}, err
-}
-
-// encodeRow is command.AppendRow; for a row with long arrays by turns.Aside.
-func encodeRow(env *expr.Env, values []datum.Datum) ([]byte, error) {
-	if datum.Elements(values) < datum.ManyElements {
-		return command.AppendRow(nil, values)
-	}
-	return turns.Aside(env.Interrupt, func() ([]byte, error) { return command.AppendRow(nil, values) })
 }
 
 // value computes the value of column c.

@@ -84,7 +84,7 @@ func GroupOf(t *catalog.Table, values []datum.Datum) (object.ID, error) {
 	var key []byte
 	for i := range t.Placement.Group.Columns {
 		var err error
-		if key, err = appendKey(key, values[i], t.Columns[t.PrimaryKey[i]].Type); err != nil {
+		if key, err = datum.AppendKey(key, values[i], t.Columns[t.PrimaryKey[i]].Type); err != nil {
 			return "", err
 		}
 	}
@@ -100,19 +100,11 @@ func KeyOf(t *catalog.Table, key []datum.Datum) (object.ID, error) {
 	b := appendTable(room[:0], t.ID)
 	for i, c := range t.PrimaryKey {
 		var err error
-		if b, err = appendKey(b, key[i], t.Columns[c].Type); err != nil {
+		if b, err = datum.AppendKey(b, key[i], t.Columns[c].Type); err != nil {
 			return "", err
 		}
 	}
 	return object.ID(b), nil
-}
-
-// appendKey is datum.AppendKey, but a key that is far too long for any object does not grow any more.
-func appendKey(key []byte, d datum.Datum, t datum.Type) ([]byte, error) {
-	if len(key) > command.MaxRowBytes {
-		return key, nil
-	}
-	return datum.AppendKey(key, d, t)
 }
 
 // KeyText is the key of an object as people write it; empty where the id has none.

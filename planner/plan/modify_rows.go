@@ -112,5 +112,5 @@ func (m *ModifyRows) NewRow(env *expr.Env, row []datum.Datum) ([]byte, error) {
 	if err := m.rules.constraints.Test(env); err != nil {
 		return nil, err
 	}
-	return command.AppendRow(nil, values)
+	return command.AppendRow(env.Interrupt, nil, values)
 }

@@ -3,15 +3,17 @@ package compute
 import (
 	"cmp"
 	"container/heap"
-	"slices"
 	"sort"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // firstRows keeps the first rows of an order: a heap with the last of them on top.
 type firstRows struct {
+	env      *expr.Env
 	order    []command.Order
 	distinct map[string]bool // of the rows in the heap; nil unless DISTINCT
 	limit    int64
@@ -30,8 +32,8 @@ type sortedRow struct {
 	row  []byte
 }
 
-func newFirstRows(p *Program, limit int64) *firstRows {
-	f := &firstRows{order: p.OrderBy, limit: limit}
+func newFirstRows(p *Program, env *expr.Env, limit int64) *firstRows {
+	f := &firstRows{env: env, order: p.OrderBy, limit: limit}
 	if p.Distinct {
 		f.distinct = make(map[string]bool)
 	}
@@ -60,15 +62,15 @@ func (f *firstRows) Pop() any {
 
 func (f *firstRows) compare(a, b []datum.Datum) int {
 	for i, o := range f.order {
-		if c := compareOrder(a[i], b[i], o); c != 0 {
+		if c := f.compareKey(a[i], b[i], o); c != 0 {
 			return c
 		}
 	}
 	return 0
 }
 
-// compareOrder compares two values of one key of a sort.
-func compareOrder(a, b datum.Datum, o command.Order) int {
+// compareKey compares two values of one key of a sort.
+func (f *firstRows) compareKey(a, b datum.Datum, o command.Order) int {
 	switch {
 	case a.IsNull() && b.IsNull():
 		return 0
@@ -78,7 +80,7 @@ func compareOrder(a, b datum.Datum, o command.Order) int {
 		}
 		return 1
 	}
-	c := datum.Compare(a, b)
+	c := datum.CompareLong(a, b, f.env)
 	if o.Descending {
 		return -c
 	}
@@ -92,7 +94,7 @@ func (f *firstRows) wants(values []datum.Datum) bool {
 	}
 	last := f.rows[0].keys
 	for i, o := range f.order {
-		if c := compareOrder(values[o.Column], last[i], o); c != 0 {
+		if c := f.compareKey(values[o.Column], last[i], o); c != 0 {
 			f.enough = c > 0 && i < f.presorted
 			return c < 0
 		}
@@ -107,7 +109,7 @@ func (f *firstRows) wantsRow(row []datum.Datum, columns []int) bool {
 	}
 	last := f.rows[0].keys
 	for i, o := range f.order {
-		if c := compareOrder(row[columns[i]], last[i], o); c != 0 {
+		if c := f.compareKey(row[columns[i]], last[i], o); c != 0 {
 			f.enough = c > 0 && i < f.presorted
 			return c < 0
 		}
@@ -120,16 +122,20 @@ func (r sortedRow) size() int {
 }
 
 // insert takes a row that is wanted; it keeps a copy.
-func (f *firstRows) insert(values []datum.Datum, row []byte) {
+func (f *firstRows) insert(values []datum.Datum, row []byte) (err error) {
 	if f.distinct != nil {
 		if f.distinct[string(row)] {
-			return
+			return nil
 		}
 		f.distinct[string(row)] = true
 	}
-	r := sortedRow{keys: make([]datum.Datum, len(f.order)), row: slices.Clone(row)}
-	for i, o := range f.order {
-		r.keys[i] = values[o.Column].Clone()
+	r := sortedRow{keys: make([]datum.Datum, len(f.order))}
+	r.row, err = turns.Append(f.env.Interrupt, nil, row)
+	for i := 0; i < len(f.order) && err == nil; i++ {
+		r.keys[i], err = values[f.order[i].Column].Clone(f.env)
+	}
+	if err != nil {
+		return err
 	}
 	f.bytes += r.size()
 	heap.Push(f, r)
@@ -140,6 +146,7 @@ func (f *firstRows) insert(values []datum.Datum, row []byte) {
 			delete(f.distinct, string(out.row))
 		}
 	}
+	return nil
 }
 
 // sorted returns the rows in order.
@@ -200,7 +207,9 @@ func (g *Gatherer) addToFirst() error {
 			if err := g.worker.Env.Copies(3, int64(len(row))); err != nil { // the row, its keys, and that it is there
 				return err
 			}
-			f.insert(values, row)
+			if err := f.insert(values, row); err != nil {
+				return err
+			}
 		}
 		if f.bytes <= g.bound {
 			return nil

@@ -37,7 +37,7 @@ func (g *Gatherer) Start(p *Program, w *Worker, limit int64, chunk, bound int) {
 		g.limit = -1 // groups may be halves of groups
 		g.groups = newGroups(p, &w.Env)
 	case len(p.OrderBy) > 0 && !p.KeyOrder && limit >= 0:
-		g.first = newFirstRows(p, limit)
+		g.first = newFirstRows(p, &w.Env, limit)
 		g.limit = -1
 	case p.Distinct:
 		g.seen = make(map[string]struct{})
@@ -83,8 +83,9 @@ func (g *Gatherer) project() ([]byte, error) {
 	case g.prog.First && w.Stored != nil:
 		return w.Stored, nil
 	}
-	w.Out = datum.AppendColumns(w.Out[:0], w.Row, g.prog.Plain)
-	return w.Out, nil
+	var err error
+	w.Out, err = datum.AppendColumns(w.Env.Interrupt, w.Out[:0], w.Row, g.prog.Plain)
+	return w.Out, err
 }
 
 // Send adds a row to those that are to be sent.

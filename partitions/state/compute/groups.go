@@ -45,12 +45,9 @@ func (g *groups) clear() {
 	}
 }
 
-// add makes a group, whose key takes so many bytes where it is encoded.
+// add makes a group, whose key takes so many bytes where it is encoded. It keeps the key.
 func (g *groups) add(key []datum.Datum, encoded int) *group {
-	n := &group{key: make([]datum.Datum, len(key)), states: make([]expr.Accumulator, len(g.prog.Aggregates))}
-	for i, v := range key {
-		n.key[i] = v.Clone()
-	}
+	n := &group{key: key, states: make([]expr.Accumulator, len(g.prog.Aggregates))}
 	for i, a := range g.prog.Aggregates {
 		n.states[i] = a.New(g.env)
 		g.bytes += n.states[i].Size()
@@ -72,7 +69,7 @@ func (g *groups) find(w *Worker) (*group, error) {
 	if len(w.Values) == 1 && w.Values[0].Kind() == datum.KindInt {
 		n := g.byInt[w.Values[0].Int()]
 		if n == nil {
-			n = g.add(w.Values, 0)
+			n = g.add([]datum.Datum{w.Values[0]}, 0)
 			g.byInt[w.Values[0].Int()] = n
 		}
 		return n, nil
@@ -86,7 +83,13 @@ func (g *groups) find(w *Worker) (*group, error) {
 		if err := w.Env.Copies(2, bytes); err != nil { // the values, and their place in byKey
 			return nil, err
 		}
-		n = g.add(w.Values, len(key))
+		own := make([]datum.Datum, len(w.Values))
+		for i, v := range w.Values {
+			if own[i], err = v.Clone(g.env); err != nil {
+				return nil, err
+			}
+		}
+		n = g.add(own, len(key))
 		g.byKey[string(key)] = n
 	}
 	return n, nil

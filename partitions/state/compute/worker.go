@@ -2,7 +2,6 @@ package compute
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -73,22 +72,14 @@ func (w *Worker) openAccount() {
 
 // DecodeArray implements datum.ArrayDecoder. Beside the log it takes the memory first, and heeds the end of the call.
 func (w *Worker) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
-	stop := w.Env.Interrupt
 	if bytes := int64(elements) * datum.SlotBytes; w.Env.Reserve != nil && bytes > w.arrays.Bytes() {
 		w.openAccount()
 		if err := w.arrays.Set(w.Context(), bytes); err != nil {
 			return datum.Null, err
 		}
 	}
-	if stop == nil || elements < datum.ManyElements {
-		d, _, err := datum.DecodeDatum(encoded)
-		return d, err
-	}
-	own := slices.Clone(encoded) // the row may be gone before the step ends
-	return turns.Aside(stop, func() (datum.Datum, error) {
-		d, _, err := datum.DecodeDatum(own)
-		return d, err
-	})
+	d, _, err := datum.DecodeDatumLong(w.Env.Interrupt, encoded)
+	return d, err
 }
 
 // Context is that of the call.
@@ -195,12 +186,14 @@ func (w *Worker) Evaluate(list []expr.Expr) (bytes int64, err error) {
 }
 
 // Encode encodes Values, of which Evaluate has told the bytes. The row is valid until the worker is used again.
-func (w *Worker) Encode(bytes int64) ([]byte, error) {
-	if err := w.Env.Copies(1, bytes); err != nil {
+func (w *Worker) Encode(bytes int64) (_ []byte, err error) {
+	if err = w.Env.Copies(1, bytes); err != nil {
 		return nil, err
 	}
-	w.Out = datum.AppendTuple(slices.Grow(w.Out[:0], int(bytes)+8*len(w.Values)), w.Values)
-	return w.Out, nil
+	if w.Out, err = turns.Grow(w.Env.Interrupt, w.Out[:0], int(bytes)+8*len(w.Values)); err == nil {
+		w.Out, err = datum.AppendTupleLong(w.Env.Interrupt, w.Out, w.Values)
+	}
+	return w.Out, err
 }
 
 // project is Evaluate and Encode.

@@ -39,9 +39,9 @@ func sumOf(t *schema.Table, w *compute.Worker, row []byte, columns datum.Columns
 	if err := datum.DecodeRowBy(w, row, w.Double, columns, t.Missing); err != nil {
 		return 0, err
 	}
-	var sum uint64
-	sum, w.Out = command.UsedSum(w.Double, w.Out)
-	return sum, nil
+	sum, room, err := command.UsedSum(w.Env.Interrupt, w.Double, w.Out)
+	w.Out = room
+	return sum, err
 }
 
 // SameUse reports whether what a transaction has used of an object is as it was, though that has

@@ -359,7 +359,7 @@ func (t *joinedTable) keyOf(w *compute.Worker, keys []expr.Expr) (whole bool, er
 			return false, err
 		}
 		before := len(t.key)
-		if t.key, err = datum.AppendKey(t.key, v, x.Type()); err != nil {
+		if t.key, err = datum.AppendWholeKey(t.key, v, x.Type(), &w.Env); err != nil {
 			return false, err
 		}
 		if err := w.Env.Copies(2, int64(len(t.key)-before)); err != nil {

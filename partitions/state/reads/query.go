@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -250,7 +251,7 @@ func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
 	q.scanned = 0
 	q.worker.Env.Interrupt = ctx
 	if q.gather.Wants() {
-		if err := q.visit(); err != nil {
+		if err := cmp.Or(q.visit(), ctx.Err()); err != nil { // a comparison that was ended has no error of its own
 			return err
 		}
 	}
@@ -324,6 +325,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	if failure := q.worker.Start(q.m.Programs, &q.read.Context, q.t.Width); failure != nil {
 		return failure
 	}
+	q.worker.Env.Interrupt = ctx
 	size := q.read.ChunkBytes
 	if size <= 0 {
 		size = q.m.Config.ChunkBytes
@@ -333,7 +335,6 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		q.gather.DecodeBy(q.decodeRest)
 	}
 	if len(q.prog.Joins) > 0 {
-		q.worker.Env.Interrupt = ctx
 		if err := q.startJoins(); err != nil || q.refusal != nil {
 			return err
 		}

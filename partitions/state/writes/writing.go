@@ -248,7 +248,7 @@ func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 	if large {
 		into = make([]byte, 0, len(c.Record.Row)+rowGrowth) // it is the row: another copy would cost as much
 	}
-	row, err := command.AppendRow(into, w.Env.Row[:o.Table.Columns])
+	row, err := command.AppendRow(w.Env.Interrupt, into, w.Env.Row[:o.Table.Columns])
 	if err != nil {
 		return err
 	}
@@ -306,7 +306,7 @@ func (o *Writing) test(of objects.Record) error {
 		return err
 	}
 	whole := make([]datum.Datum, o.Table.Columns)
-	if row, big := command.AppendRow(nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRowBy(o.Worker, row, whole, nil, nil) == nil {
+	if row, big := command.AppendRow(env.Interrupt, nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRowBy(o.Worker, row, whole, nil, nil) == nil {
 		copy(env.Row, whole)
 		err = o.Table.Rules.Test(env)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/turns"
@@ -69,7 +70,8 @@ type Footprint struct {
 	parts   []object.PartitionID             // the keys of in
 	written map[object.TableID]*writtenTable // objects that were ever written
 	ranges  []*Range
-	writes  int // objects that are written as it stands
+	params  map[datum.Memory]int // how many ranges keep each long parameter
+	writes  int                  // objects that are written as it stands
 	turn    uint64
 	// replaces says that some object's is set.
 	replaces bool

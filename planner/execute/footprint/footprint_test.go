@@ -266,3 +266,24 @@ func compare(t *testing.T, f *Footprint, m *model, when string) {
 		}
 	}
 }
+
+// The parameters that ranges keep count for the transaction, once each, until the ranges are forgotten.
+func TestParamsOfRangesCount(t *testing.T) {
+	const size = 1 << 20
+	f := newFootprint()
+	mark := f.Mark()
+	for range 3 {
+		params := []datum.Datum{datum.NewText(strings.Repeat("x", size))}
+		for p := range object.PartitionID(4) {
+			r := &Range{Partition: p + 1}
+			r.Context.Params = params
+			f.AddRange(r, true)
+		}
+	}
+	if n := f.Bytes() / size; n != 3 {
+		t.Errorf("%d parameters are counted", n)
+	}
+	if f.Forget(mark); f.Bytes() >= size {
+		t.Errorf("%d bytes are left", f.Bytes())
+	}
+}

@@ -18,6 +18,7 @@ func (f *Footprint) Forget(since Mark) {
 	f.ForgetObjects(since, func(object.ID) bool { return false })
 	gone := make(map[*Range]bool)
 	for _, r := range f.ranges[since.ranges:] {
+		f.countParams(r.Context.Params, -1)
 		gone[r] = true
 		f.bytes -= r.size
 	}

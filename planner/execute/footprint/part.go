@@ -27,6 +27,7 @@ func (f *Footprint) AddRange(r *Range, whole bool) bool {
 	set(&in.questions, question, append(in.questions[question], r))
 	in.since = min(in.since, r.Print.Index)
 	f.reads++
+	f.countParams(r.Context.Params, 1)
 	f.resize(r)
 	return true
 }
@@ -39,7 +40,9 @@ func (r *Range) question() uint64 {
 		h = datum.Hash(h, datum.NewText(string(r.Spans[0].Start)))
 	}
 	for _, p := range r.Context.Params {
-		h = datum.Hash(h, p)
+		if p.MemoryBytes() <= longParam {
+			h = datum.Hash(h, p)
+		}
 	}
 	return h
 }
@@ -63,10 +66,33 @@ func (f *Footprint) resize(r *Range) {
 	for _, s := range r.exactly() {
 		r.size += int64(len(s.Start)+len(s.End)) + 32
 	}
-	for range r.Context.Params {
-		r.size += 64
-	}
+	r.size += int64(len(r.Context.Params)) * (datum.SlotBytes + shortParam)
 	f.bytes += r.size
+}
+
+const (
+	// shortParam bounds what a parameter takes beside its slot that is not counted by itself.
+	shortParam = 32
+	paramBytes = 64 // of an entry in Footprint.params
+	// longParam is the size from which on parameters are not compared: only those that share their memory are the same.
+	longParam = 256 << 10
+)
+
+// countParams notes that one range more (1) or less (-1) keeps parameters. Their memory counts once, however many do.
+func (f *Footprint) countParams(params []datum.Datum, more int) {
+	for _, p := range params {
+		size := p.MemoryBytes()
+		if size <= datum.SlotBytes+shortParam {
+			continue
+		}
+		before := f.params[p.Memory()]
+		if set(&f.params, p.Memory(), before+more); before == 0 {
+			f.bytes += size + paramBytes
+		} else if before+more == 0 {
+			f.bytes -= size + paramBytes
+			delete(f.params, p.Memory())
+		}
+	}
 }
 
 // exactly are the entries of an index that the range is about; nil: it does not depend on an index.
@@ -88,7 +114,10 @@ func same(a, b datum.Datum) bool {
 	if a.IsNull() || b.IsNull() {
 		return a.IsNull() && b.IsNull()
 	}
-	return a.Kind() == b.Kind() && datum.Equal(a, b)
+	if a.MemoryBytes() > longParam && a.Memory() != b.Memory() {
+		return false
+	}
+	return a.Kind() == b.Kind() && (a.MemoryBytes() > longParam || datum.Equal(a, b))
 }
 
 // Ranges are all key ranges that were read.

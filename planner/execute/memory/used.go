@@ -41,7 +41,7 @@ func (m *machine) sum(o stored, columns datum.Columns) uint64 {
 			row[c] = datum.Null
 		}
 	}
-	sum, _ := command.UsedSum(row[:len(m.t.Columns)], nil)
+	sum, _, _ := command.UsedSum(nil, row[:len(m.t.Columns)], nil)
 	return sum
 }
 

@@ -66,5 +66,7 @@ func (a *answers) add(r *Runtime, value datum.Datum) {
 		return
 	}
 	a.memory.count(size)
-	a.known[string(a.key)] = value.Clone()
+	if own, err := value.Clone(r.Env); err == nil {
+		a.known[string(a.key)] = own
+	}
 }

@@ -81,7 +81,9 @@ func (r *distinctRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 		key := row[:r.seen.keys]
 		hash := r.seen.hash(key)
-		if r.seen.find(hash, key) >= 0 {
+		if at, err := r.seen.find(hash, key); err != nil {
+			return nil, false, err
+		} else if at >= 0 {
 			continue
 		}
 		if kept, err := r.aside.keepRow(ctx, &r.seen, leftSide, hash, key, row); kept || err != nil {

@@ -61,8 +61,10 @@ func (r *exceptRows) nextPart() (bool, error) {
 // ALL; without, a row is given out once.
 func (r *exceptRows) passes(ctx context.Context, row []datum.Datum) (bool, error) {
 	hash := r.known.hash(row)
-	at := r.known.find(hash, row)
+	at, err := r.known.find(hash, row)
 	switch {
+	case err != nil:
+		return false, err
 	case at >= 0:
 	case r.aside.any():
 		return false, r.aside.put(leftSide, hash, row)
@@ -100,7 +102,10 @@ func (r *exceptRows) build(ctx context.Context) error {
 			return err
 		}
 		hash := r.known.hash(row)
-		at := r.known.find(hash, row)
+		at, err := r.known.find(hash, row)
+		if err != nil {
+			return err
+		}
 		if at < 0 {
 			kept, err := r.aside.keepRow(ctx, &r.known, rightSide, hash, row, row)
 			if err != nil {

@@ -102,7 +102,7 @@ func (r *joinRows) begin(row []datum.Datum) error {
 	r.row, r.at, r.matched = row, -1, false
 	whole, err := r.keyOf(row, r.plan.LeftKeys)
 	if whole {
-		r.at = r.right.find(r.right.hash(r.key), r.key)
+		r.at, err = r.right.find(r.right.hash(r.key), r.key)
 	}
 	if r.at >= 0 || r.plan.Kind != plan.InnerJoin {
 		copy(r.out, row)
@@ -129,9 +129,14 @@ func (r *joinRows) pair() ([]datum.Datum, bool, error) {
 	kind, width := r.plan.Kind, len(r.row)
 	for r.at >= 0 {
 		at := r.at
-		copy(r.out[width:], r.right.row(at)[r.right.keys:])
-		r.at = r.right.after(at, r.key)
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		err := r.putRight(at, width)
+		if err == nil {
+			r.at, err = r.right.after(at, r.key)
+		}
+		if err == nil {
+			err = r.run.Env.Spend(rowWork)
+		}
+		if err != nil {
 			return nil, false, err
 		}
 		if ok, err := r.run.accepts(r.plan.Cond, r.out); err != nil {
@@ -168,6 +173,15 @@ func (r *joinRows) pair() ([]datum.Datum, bool, error) {
 	return r.out, true, nil
 }
 
+// putRight puts the right row at a place behind the first columns of the output.
+func (r *joinRows) putRight(at int32, width int) error {
+	row, err := r.right.row(at)
+	if err == nil {
+		copy(r.out[width:], row[r.right.keys:])
+	}
+	return err
+}
+
 // accepts reports whether a condition is true for a row; nil is.
 func (r *Runtime) accepts(cond expr.Expr, row []datum.Datum) (bool, error) {
 	if cond == nil {
@@ -189,8 +203,8 @@ func (r *joinRows) unmatched() ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		if r.right.entries[at].count == 0 {
-			copy(r.out[width:], r.right.row(int32(at))[r.right.keys:])
-			return r.out, true, nil
+			err := r.putRight(int32(at), width)
+			return r.out, err == nil, err
 		}
 	}
 	return nil, false, nil

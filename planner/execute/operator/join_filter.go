@@ -21,7 +21,13 @@ func (filteredLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool
 		return nil, false, nil
 	}
 	if f := r.plan.Filter; fits && len(r.right.entries) <= f.Most {
-		key := func(i int) (datum.Datum, error) { return r.right.row(int32(i))[f.Key], nil }
+		key := func(i int) (datum.Datum, error) {
+			row, err := r.right.row(int32(i))
+			if err != nil {
+				return datum.Null, err
+			}
+			return row[f.Key], nil
+		}
 		if err := r.run.makeFilter(ctx, f, &r.memory, len(r.right.entries), key); err != nil {
 			return nil, false, err
 		}

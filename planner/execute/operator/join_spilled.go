@@ -79,7 +79,11 @@ func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Ro
 	defer left.Close()
 	defer right.Close()
 	for i := range r.right.entries {
-		if err := r.aside.put(rightSide, r.right.entries[i].hash, r.right.row(int32(i))); err != nil {
+		row, err := r.right.row(int32(i))
+		if err == nil {
+			err = r.aside.put(rightSide, r.right.entries[i].hash, row)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -186,7 +190,7 @@ func (l *spilledLefts) again(ctx context.Context, r *joinRows) (bool, error) {
 }
 
 // next is that of lefts, for one pass.
-func (l *spilledLefts) next(_ context.Context, r *joinRows) ([]datum.Datum, bool, error) {
+func (l *spilledLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, error) {
 	if l.left == nil {
 		return nil, false, nil
 	}
@@ -197,7 +201,7 @@ func (l *spilledLefts) next(_ context.Context, r *joinRows) ([]datum.Datum, bool
 		if err := r.run.Env.Spend(rowWork); err != nil {
 			return nil, false, err
 		}
-		ok, err := decodeNext(l.reader, &l.row)
+		ok, err := decodeNext(ctx, l.reader, &l.row)
 		if !ok {
 			return nil, false, err
 		}

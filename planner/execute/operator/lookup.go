@@ -111,7 +111,7 @@ func (l *batchedLefts) lookUpEach(ctx context.Context, r *joinRows, elems [][]da
 	for n := range elems[0] {
 		seen := false
 		for m := 0; m < n && !seen; m++ {
-			seen = !slices.ContainsFunc(elems, func(column []datum.Datum) bool { return datum.Compare(column[m], column[n]) != 0 })
+			seen = !slices.ContainsFunc(elems, func(column []datum.Datum) bool { return r.run.Env.Compare(column[m], column[n]) != 0 })
 		}
 		if seen {
 			continue

@@ -3,7 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -14,6 +13,7 @@ import (
 func (r *Runtime) newRun() *spill.Run {
 	if r.space == nil {
 		r.space = r.Disk.Space(r.Held)
+		r.space.Interrupt = func() error { return r.Context().Err() }
 	}
 	return r.space.Run()
 }
@@ -30,7 +30,7 @@ func (r *Runtime) fanIn() int {
 
 // encode returns a row as a tuple, which is valid until the next call. For the largest one the execution holds memory until it ends:
 // for the tuple, and for two rows that are merged.
-func (r *Runtime) encode(row []datum.Datum) ([]byte, error) {
+func (r *Runtime) encode(row []datum.Datum) (_ []byte, err error) {
 	const copies = 3
 	if bytes := datum.TupleBytes(row); bytes > spill.BufferBytes {
 		if err := r.Env.Spend(bytes); err != nil {
@@ -40,11 +40,11 @@ func (r *Runtime) encode(row []datum.Datum) ([]byte, error) {
 			if err := r.Held.Add(r.Context(), copies*(size-r.widest)); err != nil {
 				return nil, err
 			}
-			r.widest, r.encoded = size, slices.Grow(r.encoded[:0], int(bytes)+8*len(row))
+			r.widest = size
 		}
 	}
-	r.encoded = datum.AppendTuple(r.encoded[:0], row)
-	return r.encoded, nil
+	r.encoded, err = datum.AppendTupleLong(r.Env.Interrupt, r.encoded[:0], row)
+	return r.encoded, err
 }
 
 // write appends a row to a run.
@@ -110,14 +110,14 @@ type runRows struct {
 }
 
 // Next implements Rows.
-func (r *runRows) Next(context.Context) ([]datum.Datum, bool, error) {
+func (r *runRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.run == nil {
 		return nil, false, nil
 	}
 	if r.reader == nil {
 		r.reader = r.run.Reader()
 	}
-	ok, err := decodeNext(r.reader, &r.row)
+	ok, err := decodeNext(ctx, r.reader, &r.row)
 	if !ok {
 		r.Close()
 	}
@@ -125,12 +125,12 @@ func (r *runRows) Next(context.Context) ([]datum.Datum, bool, error) {
 }
 
 // decodeNext decodes the next row of a run into the room of the last one.
-func decodeNext(reader *spill.Reader, row *[]datum.Datum) (bool, error) {
+func decodeNext(ctx context.Context, reader *spill.Reader, row *[]datum.Datum) (bool, error) {
 	record, ok, err := reader.Next()
 	if !ok {
 		return false, err
 	}
-	if *row, err = datum.DecodeTuple(record, (*row)[:0]); err != nil {
+	if *row, err = datum.DecodeTupleLong(ctx, record, (*row)[:0]); err != nil {
 		return false, fmt.Errorf("operator: a row from disk: %w", err)
 	}
 	return true, nil

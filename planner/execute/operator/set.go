@@ -50,10 +50,11 @@ func (t *set) add(ctx context.Context, r *Runtime, row []datum.Datum) (err error
 			return err
 		}
 		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {
-			if hash := t.found.hash(t.key); t.found.find(hash, t.key) < 0 {
-				err = t.found.need(ctx, hash, append(t.key, row...))
+			hash := t.found.hash(t.key)
+			if at, err := t.found.find(hash, t.key); at >= 0 || err != nil {
+				return err
 			}
-			return err
+			return t.found.need(ctx, hash, append(t.key, row...))
 		}
 	}
 	t.rows = append(t.rows, Clone(row))
@@ -70,12 +71,16 @@ func (t *set) test(r *Runtime, s *plan.Subquery) (datum.Datum, error) {
 			return datum.Datum{}, err
 		}
 		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {
-			if t.found.find(t.found.hash(t.key), t.key) >= 0 {
-				return datum.NewBool(true), nil
+			if at, err := t.found.find(t.found.hash(t.key), t.key); at >= 0 || err != nil {
+				return datum.NewBool(true), err
 			}
 		} else {
 			for i := range t.found.entries {
-				if decided, err := r.testRow(s, t.found.row(int32(i))[t.found.keys:], &v); decided || err != nil {
+				row, err := t.found.row(int32(i))
+				if err != nil {
+					return datum.Datum{}, err
+				}
+				if decided, err := r.testRow(s, row[t.found.keys:], &v); decided || err != nil {
 					return datum.NewBool(!v.all), err
 				}
 				if v.null && len(t.inner) == 1 {

@@ -129,7 +129,9 @@ func (r *recursiveRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		}
 		if r.seen != nil {
 			hash := r.seen.hash(row)
-			if r.seen.find(hash, row) >= 0 {
+			if at, err := r.seen.find(hash, row); err != nil {
+				return nil, false, err
+			} else if at >= 0 {
 				continue
 			}
 			if err := r.seen.need(ctx, hash, row); err != nil {

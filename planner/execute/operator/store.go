@@ -113,7 +113,7 @@ func (s *store) load(page *storePage, number int) error {
 	s.reader.MoveTo(start.at)
 	for range end.row - start.row {
 		var row []datum.Datum
-		if _, err := decodeNext(s.reader, &row); err != nil {
+		if _, err := decodeNext(s.run.Context(), s.reader, &row); err != nil {
 			return err
 		}
 		page.rows = append(page.rows, row)
@@ -151,7 +151,8 @@ type storedRows struct {
 }
 
 // Next implements Rows.
-func (r *storedRows) Next(context.Context) ([]datum.Datum, bool, error) {
+func (r *storedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	r.run.Env.Interrupt = ctx // the rows of a cursor outlive the statement that has gathered them
 	if r.next == r.count {
 		return nil, false, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // table is a hash table of rows. Each row is found by its first columns, its key; NULLs are
@@ -36,51 +37,59 @@ type entry struct {
 // entryBytes is about what an entry takes beside its row.
 const entryBytes = 56
 
+// maxPiece bounds the memory that rows share.
+const maxPiece = 64 << 10
+
 // hash is that of a key, for find and add.
 func (t *table) hash(key []datum.Datum) uint64 { return hashRow(t.run.Env, key) }
 
 // find returns the place of the first row with a key; -1: there is none.
-func (t *table) find(h uint64, key []datum.Datum) int32 {
+func (t *table) find(h uint64, key []datum.Datum) (int32, error) {
 	switch {
 	case len(t.entries) == 0:
-		return -1
+		return -1, nil
 	case t.keys == 0:
-		return 0
+		return 0, nil
 	}
 	return t.from(t.heads[h&uint64(len(t.heads)-1)], h, key)
 }
 
 // after returns the place of the next row with the key that the one at a place was found by.
-func (t *table) after(at int32, key []datum.Datum) int32 {
+func (t *table) after(at int32, key []datum.Datum) (int32, error) {
 	if t.keys == 0 {
 		if int(at)+1 == len(t.entries) {
-			return -1
+			return -1, nil
 		}
-		return at + 1
+		return at + 1, nil
 	}
 	e := &t.entries[at]
 	return t.from(e.next, e.hash, key)
 }
 
-// row returns the row at a place. It is valid until the table is asked for another one.
-func (t *table) row(at int32) []datum.Datum {
+// row returns the row at a place. It is valid until the table is asked for another one. It fails where the statement ends.
+func (t *table) row(at int32) (_ []datum.Datum, err error) {
 	if t.at != at+1 {
-		var err error
-		if t.decoded, err = datum.DecodeTupleInPlace(t.entries[at].row, t.decoded[:0]); err != nil {
-			panic(err) // the table has encoded it
+		t.at = 0
+		if t.decoded, err = datum.DecodeTupleInPlace(t.run.Env.Interrupt, t.entries[at].row, t.decoded[:0]); err != nil {
+			return nil, err
 		}
 		t.at = at + 1
 	}
-	return t.decoded
+	return t.decoded, nil
 }
 
-func (t *table) from(at int32, hash uint64, key []datum.Datum) int32 {
+func (t *table) from(at int32, hash uint64, key []datum.Datum) (int32, error) {
 	for ; at >= 0; at = t.entries[at].next {
-		if e := &t.entries[at]; e.hash == hash && equalRows(t.run.Env, t.row(at)[:t.keys], key) {
-			return at
+		if t.entries[at].hash != hash {
+			continue
+		}
+		if row, err := t.row(at); err != nil {
+			return -1, err
+		} else if equalRows(t.run.Env, row[:t.keys], key) {
+			break
 		}
 	}
-	return -1
+	return at, nil
 }
 
 // add keeps a copy of a row, unless it does not fit into work_mem and can go to disk.
@@ -91,7 +100,7 @@ func (t *table) add(ctx context.Context, hash uint64, row []datum.Datum) (fits b
 	}
 	fits, err = t.memory.Fits(ctx, int64(len(encoded))+entryBytes)
 	if fits && err == nil {
-		t.insert(hash, encoded)
+		err = t.insert(hash, encoded)
 	}
 	return fits, err
 }
@@ -103,19 +112,25 @@ func (t *table) need(ctx context.Context, hash uint64, row []datum.Datum) error 
 		err = t.memory.Need(ctx, int64(len(encoded))+entryBytes)
 	}
 	if err == nil {
-		t.insert(hash, encoded)
+		err = t.insert(hash, encoded)
 	}
 	return err
 }
 
-func (t *table) insert(hash uint64, encoded []byte) {
-	if size := len(encoded); size > len(t.free) {
-		t.piece = max(size, min(max(2*t.piece, 256), 64<<10))
-		t.free = make([]byte, t.piece)
+func (t *table) insert(hash uint64, encoded []byte) (err error) {
+	e := entry{hash: hash}
+	if size := len(encoded); size > maxPiece {
+		if e.row, err = turns.Append(t.run.Env.Interrupt, nil, encoded); err != nil {
+			return err
+		}
+	} else {
+		if size > len(t.free) {
+			t.piece = max(size, min(max(2*t.piece, 256), maxPiece))
+			t.free = make([]byte, t.piece)
+		}
+		copy(t.free, encoded)
+		e.row, t.free = t.free[:size:size], t.free[size:]
 	}
-	size := copy(t.free, encoded)
-	e := entry{hash: hash, row: t.free[:size:size]}
-	t.free = t.free[size:]
 	if t.keys > 0 && len(t.entries) >= len(t.heads) {
 		t.grow()
 	}
@@ -123,6 +138,7 @@ func (t *table) insert(hash uint64, encoded []byte) {
 	if t.keys > 0 {
 		t.link(int32(len(t.entries) - 1))
 	}
+	return nil
 }
 
 func (t *table) link(at int32) {

@@ -1,0 +1,153 @@
+package datum
+
+import (
+	"cmp"
+	"encoding/binary"
+	"unsafe"
+
+	"github.com/ssmr/ssmr/internal/turns"
+)
+
+// The functions of this file encode and decode values that may be long. They ask stop, which may be nil, after each
+// meterBytes, and fail with its error.
+
+// AppendTupleLong is AppendTuple that can be stopped.
+func AppendTupleLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+	return AppendValuesLong(stop, binary.AppendUvarint(dst, uint64(len(values))), values)
+}
+
+// AppendRowLong is AppendRow that can be stopped.
+func AppendRowLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+	if stop == nil || TupleBytes(values) < meterBytes {
+		return AppendRow(dst, values), nil
+	}
+	return AppendTupleLong(stop, append(dst, rowFormat), values)
+}
+
+// AppendValuesLong is AppendDatum of each value, and can be stopped.
+func AppendValuesLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
+	end := len(dst) + meterBytes
+	for i := range values {
+		if v := &values[i]; stop != nil && (len(dst)+len(v.s) > end || v.x != nil && v.extraEncoded() > longArray) {
+			e := longEncoder{stop: stop, b: dst, asked: len(dst)}
+			e.grow(int(TupleBytes(values[i:])) + 8*len(values))
+			e.values(values[i:])
+			return e.b, e.err
+		}
+		dst = AppendDatum(dst, values[i])
+	}
+	return dst, nil
+}
+
+// longEncoder appends to b. After an error it does nothing.
+type longEncoder struct {
+	stop  turns.Stopper
+	b     []byte
+	asked int // the length of b at which stop was asked last
+	err   error
+}
+
+func (e *longEncoder) grow(n int) {
+	if e.err == nil {
+		e.b, e.err = turns.Grow(e.stop, e.b, n)
+	}
+}
+
+func (e *longEncoder) values(list []Datum) {
+	const fixed = 32 // bytes that a value takes at most beside its text
+	for i := 0; i < len(list) && e.err == nil; i++ {
+		v := &list[i]
+		if len(e.b)-e.asked > meterBytes {
+			e.asked, e.err = len(e.b), e.stop.Err()
+		}
+		if need := fixed + len(v.s); need > cap(e.b)-len(e.b) {
+			e.grow(need)
+		}
+		switch {
+		case e.err != nil:
+		case v.kind == KindInt:
+			e.b = appendInt(e.b, v.n)
+		case v.kind == KindArray || v.kind == KindRecord || len(v.s) > meterBytes:
+			e.long(v)
+		default:
+			e.grow(int(v.x.bytes()))
+			e.b = AppendDatum(e.b, *v)
+		}
+	}
+}
+
+// long appends a value whose length precedes it.
+func (e *longEncoder) long(v *Datum) {
+	if v.kind == kindEncoded {
+		e.b, e.err = turns.Append(e.stop, e.b, bytesOf(v.s))
+		return
+	}
+	e.b = append(e.b, v.sizedTag())
+	start := len(e.b)
+	switch {
+	case v.kind == KindArray:
+		e.b = appendArrayHead(e.b, &v.x.arr)
+	case v.kind == KindRecord:
+		e.b = appendRowType(e.b, v.x.row)
+	case v.kind == KindEnum || v.kind == KindText && v.n > 0:
+		e.b = binary.AppendVarint(e.b, v.n)
+	}
+	if v.x != nil {
+		e.values(v.x.arr.Elems)
+	} else {
+		e.b, e.err = turns.Append(e.stop, e.b, bytesOf(v.s))
+	}
+	e.insertLength(start)
+}
+
+// insertLength puts the length of what follows start before that.
+func (e *longEncoder) insertLength(start int) {
+	var head [binary.MaxVarintLen64]byte
+	end := len(e.b)
+	n := binary.PutUvarint(head[:], uint64(end-start))
+	if e.grow(n); e.err != nil {
+		return
+	}
+	e.b = e.b[:end+n]
+	for end > start && e.err == nil {
+		from := max(start, end-16*meterBytes)
+		copy(e.b[from+n:], e.b[from:end])
+		if end = from; end > start {
+			e.err = e.stop.Err()
+		}
+	}
+	copy(e.b[start:], head[:n])
+}
+
+// bytesOf is a string's memory, which is only to be read.
+func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// DecodeDatumLong is DecodeDatum that can be stopped.
+func DecodeDatumLong(stop turns.Stopper, b []byte) (Datum, []byte, error) {
+	var one [1]Datum
+	rest, err := decodeValues(stop, one[:], b, copied)
+	return one[0], rest, err
+}
+
+// decodeValues decodes as many values as into has.
+func decodeValues(stop turns.Stopper, into []Datum, b []byte, how decoding) (rest []byte, err error) {
+	if stop == nil || len(b) < fewElements {
+		for i := range into {
+			if b, err = decodeDatum(&into[i], b, how); err != nil {
+				return nil, err
+			}
+		}
+		return b, nil
+	}
+	for i, asked := 0, len(b); i < len(into) && err == nil; i++ {
+		if len(b) > 0 && isSized(b[0]) {
+			into[i], b, err = decodeSized(stop, b[0], b[1:], how)
+		} else {
+			b, err = decodeDatum(&into[i], b, how)
+		}
+		if asked-len(b) > fewElements {
+			asked, err = len(b), cmp.Or(err, stop.Err())
+		}
+	}
+	return b, err
+}
