@@ -62,6 +62,7 @@ func (x *entry) commit(t *transaction, room *concludeRoom) (done bool, err error
 	if t.State == command.TransactionPrepared && room.left() {
 		x.become(t, command.TransactionCommitted)
 		x.m.counters.committed.Add(1)
+		x.showLoads(t)
 	}
 	if t.large {
 		err = x.carryOutStored(t, &room.room)

@@ -43,15 +43,23 @@ func (x *entry) dropCopy(c *stored.Copy) {
 func (x *entry) hiddenChanged() {
 	x.flush()
 	x.m.HiddenChanges()
-	x.m.hidden = x.m.copies.Hidden()
+	var loaded objects.Hidden
+	for _, t := range x.m.transactions.byID {
+		loaded = t.AppendHidden(loaded)
+	}
+	x.m.hidden = x.m.copies.Hidden().With(loaded)
 }
 
 // touchTables has those who compare what they have read know that all rows of a copy have gone, or come.
 func (x *entry) touchTables(c *stored.Copy) {
 	for _, t := range c.Tables {
-		x.m.sizes.touch(t)
-		x.m.Changes.ChangedTable(x.index, t)
+		x.touchTable(t)
 	}
+}
+
+func (x *entry) touchTable(t object.TableID) {
+	x.m.sizes.touch(t)
+	x.m.Changes.ChangedTable(x.index, t)
 }
 
 // noteRewritten notes that a row was written, if it has to be copied again for that.

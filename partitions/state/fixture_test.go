@@ -71,6 +71,11 @@ func openStore(t testing.TB) *storage.Store {
 
 func newFixture(t testing.TB, p object.PartitionID) *fixture {
 	t.Helper()
+	return fixtureOf(t, p, testTable(t, directoryTable), testTable(t, staticTable))
+}
+
+func fixtureOf(t testing.TB, p object.PartitionID, tables ...*catalog.Table) *fixture {
+	t.Helper()
 	store := openStore(t)
 	space, err := store.Space(object.GroupID(p))
 	if err != nil {
@@ -78,8 +83,9 @@ func newFixture(t testing.TB, p object.PartitionID) *fixture {
 	}
 	f := &fixture{t: t, store: store, space: space, keepLog: true}
 	f.reopen()
-	f.do(&command.InstallTable{Table: testTable(t, directoryTable)})
-	f.do(&command.InstallTable{Table: testTable(t, staticTable)})
+	for _, table := range tables {
+		f.do(&command.InstallTable{Table: table})
+	}
 	return f
 }
 

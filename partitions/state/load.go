@@ -28,7 +28,9 @@ func (m *Machine) load(r storage.Reader) error {
 	if m.copies, err = stored.ReadCopies(r); err != nil {
 		return err
 	}
-	m.hidden = m.copies.Hidden()
+	if m.hidden, err = stored.ReadHidden(r); err != nil {
+		return err
+	}
 	outgoing := int64(0)
 	m.transit = nil
 	err = stored.Scan(r, stored.PrefixMoves, func(key, value []byte) error {

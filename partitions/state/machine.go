@@ -61,7 +61,7 @@ type Machine struct {
 	// transit are the moves out of here that are not known to have arrived. Apply owns it.
 	transit map[object.LocationVersion]bool
 	copies  stored.Copies  // of large groups that move
-	hidden  objects.Hidden // by those
+	hidden  objects.Hidden // by those, and by loads
 
 	outgoing atomic.Int64
 	applied  atomic.Uint64 // commands executed since start

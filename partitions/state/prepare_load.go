@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
+	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // load executes a Prepare with Loaded, all or none. Its objects are new, and ranges are locked for them: they need neither cells nor locks.
@@ -26,11 +27,86 @@ func (p *preparing) load() (*command.Vote, error) {
 		return vote, err
 	}
 	t := p.x.m.transactions.byID[p.b.Transaction]
-	for i := range effects {
-		p.x.stage(t, p.b.Part.Effects[i].ID, effects[i], false)
+	if l := p.inPlace(t); l != nil {
+		p.x.writeLoaded(l, p.b.Part.Effects, effects)
+	} else {
+		for i := range effects {
+			p.x.stage(t, p.b.Part.Effects[i].ID, effects[i], false)
+		}
 	}
 	p.x.store(t)
 	return vote, nil
+}
+
+// The record of a transaction is written with each command: it has no more loads, and none with longer bounds.
+const (
+	maxLoads     = 64
+	maxLoadBytes = 512
+)
+
+// inPlace returns the load to which the command's objects are written in place; nil: they are to be staged. It begins one where
+// the partition has nothing of their table, and an abort can take them back by deleting a range: nothing is derived from them.
+func (p *preparing) inPlace(t *transaction) *stored.Load {
+	x, list := p.x, p.b.Part.Effects
+	if len(list) == 0 {
+		return nil
+	}
+	id := list[0].ID
+	span := p.b.Loaded[slices.IndexFunc(p.b.Loaded, func(s command.Span) bool { return s.Has(id) })]
+	if slices.ContainsFunc(list, func(e command.Effect) bool { return !span.Has(e.ID) }) {
+		return nil
+	}
+	if i := slices.IndexFunc(t.Loads, func(l stored.Load) bool { return l.Span == span }); i >= 0 {
+		return &t.Loads[i]
+	}
+	table, all := x.m.live.Tables[id.Table()], command.TableSpan(id.Table())
+	if x.m.sizes.of[id.Table()] != (stored.Size{}) || table.Desc.Grouped() || len(table.Indexes)+len(table.Unbuilt) > 0 ||
+		span.Start < all.Start || span.End > all.End || len(t.Loads) == maxLoads || len(span.Start)+len(span.End) > maxLoadBytes {
+		return nil
+	}
+	t.Loads = append(t.Loads, stored.Load{Span: span})
+	x.hiddenChanged()
+	return &t.Loads[len(t.Loads)-1]
+}
+
+// writeLoaded writes new objects of a load in their places.
+func (x *entry) writeLoaded(l *stored.Load, list []command.Effect, effects []stored.Effect) {
+	size := stored.Size{Objects: int64(len(list))}
+	for i := range list {
+		size.Bytes += effects[i].Record.Size(list[i].ID)
+		x.writeObject(&writes.Cell{ID: list[i].ID, Present: true, Record: effects[i].Record})
+	}
+	l.Size = l.Size.Plus(size)
+	x.resize(l.Start.Table(), size)
+}
+
+// showLoads makes what a transaction has written in place the partition's. The caller stores the transaction.
+func (x *entry) showLoads(t *transaction) {
+	if len(t.Loads) == 0 {
+		return
+	}
+	for _, l := range t.Loads {
+		x.touchTable(l.Start.Table())
+	}
+	t.Loads = nil
+	x.hiddenChanged()
+	x.m.Cache.Unseen()
+}
+
+// dropLoads removes what a transaction has written in place. The caller stores or drops the transaction.
+func (x *entry) dropLoads(t *transaction) {
+	if len(t.Loads) == 0 {
+		return
+	}
+	for _, l := range t.Loads {
+		for _, prefix := range []byte{objects.Prefix, stored.PrefixHeads} {
+			x.batch.DeleteRange(stored.AppendObjectKey(nil, prefix, l.Start), stored.AppendObjectKey(nil, prefix, l.End))
+		}
+		x.resize(l.Start.Table(), stored.Size{}.Minus(l.Size))
+	}
+	t.Loads = nil
+	x.hiddenChanged()
+	x.m.Cache.Pause() // a reader who did not know yet what was hidden may have put some in
 }
 
 // created computes what is staged for the objects of a load. The vote is nil where all are the partition's, and none exists.

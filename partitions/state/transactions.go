@@ -229,6 +229,7 @@ func (x *entry) dropChunks(t *transaction) {
 
 // dropStaged removes what a transaction has staged.
 func (x *entry) dropStaged(t *transaction) {
+	x.dropLoads(t)
 	if t.large {
 		lower := stored.AppendStagedPrefix(nil, t.ID)
 		x.batch.DeleteRange(lower, stored.KeyEnd(lower))

@@ -267,3 +267,46 @@ func TestLoadEnds(t *testing.T) {
 		other.does("DELETE FROM t", "")
 	}
 }
+
+// TestLoadBesideReaders holds that a load into an empty table, which is written in place, comes to be seen at one instant: on all
+// nodes, by keys and by scans, and by a transaction that has found the table empty meanwhile.
+func TestLoadBesideReaders(t *testing.T) {
+	cluster := harness.Start(t, 3, smallTransactions...)
+	l, early := newLoader(t, cluster.Nodes[0]), newLoader(t, cluster.Nodes[1])
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int); CREATE TABLE seen (id serial PRIMARY KEY)", "")
+	const rows = 30_000
+	queries := []string{
+		fmt.Sprintf("SELECT count(*)::float8 / %d FROM t", rows),
+		fmt.Sprintf("SELECT count(name)::float8 / %d FROM t", rows),
+		fmt.Sprintf("SELECT count(*)::float8 / 4 FROM t WHERE id IN (0, 1, 2, %d)", rows-1),
+		"SELECT count(*)::float8 FROM t WHERE id = 0",
+	}
+	var readers []loader
+	for _, node := range cluster.Nodes {
+		readers = append(readers, newLoader(t, node))
+	}
+	for range 3 {
+		done := make(chan error, 1)
+		go func() { done <- l.copy("t", lines(0, rows, "")) }()
+		shown := 0.0
+		for turn, ended := 0, false; !ended; turn++ {
+			ended = len(done) > 0
+			query, share := queries[turn%len(queries)], 0.0
+			err := readers[turn%len(readers)].conn.QueryRow(harness.Bounded(t), query).Scan(&share)
+			if err != nil || share != shown && share != 1 || ended && share != 1 {
+				t.Fatalf("%s: %v, %v; before it was %v", query, share, err, shown)
+			}
+			if shown = share; shown == 0 && turn%8 == 0 {
+				early.does("ROLLBACK; BEGIN; INSERT INTO seen DEFAULT VALUES", "")
+				if err := early.conn.QueryRow(harness.Bounded(t), queries[1]).Scan(&shown); err != nil || shown != 0 {
+					early.does("ROLLBACK", "")
+				}
+			}
+		}
+		l.ends("COPY", <-done, "")
+		if early.conn.PgConn().TxStatus() == 'T' {
+			early.does("COMMIT", "40001")
+		}
+		l.does("TRUNCATE t", "")
+	}
+}

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -9,13 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Hidden is where objects are stored that are not the partition's: copies of groups that live elsewhere. The spans are
-// ascending, and do not overlap. It is never changed.
+// Hidden is where objects are stored that are not the partition's: copies of groups that live elsewhere, and loads that are
+// not committed. The spans are ascending, and do not overlap. It is never changed.
 type Hidden []HiddenSpan
 
-// HiddenSpan is what one table has of such a group.
+// HiddenSpan is what one table has of such a group, or of a load.
 type HiddenSpan struct {
 	command.Span
+	// Load is the transaction that has written the objects; zero for a group.
+	Load object.TransactionID
 	// Left is the move by which the group has left; 0 where it has not lived here.
 	Left object.LocationVersion
 }
@@ -36,12 +39,19 @@ func (h Hidden) In(s command.Span) Hidden {
 	return h[:sort.Search(len(h), func(i int) bool { return s.End <= h[i].Start })]
 }
 
-// Except leaves out what has left by some moves.
-func (h Hidden) Except(moves []object.LocationVersion) Hidden {
-	if len(moves) == 0 {
+// Except leaves out what some transactions have loaded, and what has left by some moves.
+func (h Hidden) Except(loads []object.TransactionID, moves []object.LocationVersion) Hidden {
+	if len(h) == 0 || len(loads)+len(moves) == 0 {
 		return h
 	}
-	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool { return slices.Contains(moves, s.Left) })
+	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool { return slices.Contains(loads, s.Load) || slices.Contains(moves, s.Left) })
+}
+
+// With adds the spans of another.
+func (h Hidden) With(more Hidden) Hidden {
+	all := slices.Concat(h, more)
+	slices.SortFunc(all, func(a, b HiddenSpan) int { return cmp.Compare(a.Start, b.Start) })
+	return all
 }
 
 // Skip moves an iterator over stored objects, which is at one, on to the first that is not hidden. It reports whether

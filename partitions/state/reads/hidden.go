@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// What is hidden (objects.Hidden) changes a few times in the move of a large group, and each reader has to know it for the very
+// What is hidden (objects.Hidden) changes a few times in a load or the move of a large group, and each reader has to know it for the very
 // state that it sees. It loads Partition.hidden before it looks at the store: where that is still the same afterwards, it holds.
 
 // HiddenChanges is called before the batch is committed that changes what is hidden. ShowHidden follows the commit.
@@ -25,8 +25,7 @@ func (m *Partition) hiddenIn(snap storage.Reader, before *objects.Hidden) (objec
 	if before != nil && before == m.hidden.Load() {
 		return *before, nil
 	}
-	copies, err := stored.ReadCopies(snap)
-	return copies.Hidden(), err
+	return stored.ReadHidden(snap)
 }
 
 // lately is the newest state for who gives advice only: it is of no one moment.

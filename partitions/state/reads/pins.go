@@ -220,7 +220,7 @@ func (p *Pinned) listTransactions() error {
 				ID: t.ID, State: t.State, Participants: t.Participants,
 			})
 		}
-		if t.Staged > 0 {
+		if t.Staged > 0 || len(t.Loads) > 0 {
 			if p.staged == nil {
 				p.staged = make(map[object.TransactionID]bool)
 			}

@@ -1,9 +1,7 @@
 package stored
 
 import (
-	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -73,6 +71,19 @@ func (all Copies) Hidden() (h objects.Hidden) {
 			h = append(h, objects.HiddenSpan{Span: command.GroupSpan(t, c.Group), Left: c.Left})
 		}
 	}
-	slices.SortFunc(h, func(a, b objects.HiddenSpan) int { return cmp.Compare(a.Start, b.Start) })
-	return h
+	return h.With(nil)
+}
+
+// ReadHidden returns all that is hidden in a state.
+func ReadHidden(r storage.Reader) (objects.Hidden, error) {
+	copies, err := ReadCopies(r)
+	if err != nil {
+		return nil, err
+	}
+	var loaded objects.Hidden
+	err = ReadTransactions(r, func(t *Transaction) error {
+		loaded = t.AppendHidden(loaded)
+		return nil
+	})
+	return copies.Hidden().With(loaded), err
 }

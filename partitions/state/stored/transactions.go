@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
 // Transaction is a transaction as it is stored: what readers of a pinned state,
@@ -28,7 +29,23 @@ type Transaction struct {
 	// Forgotten says that it may be dropped when there is no room: all participants
 	// have concluded it, as somebody other than its coordinator has told.
 	Forgotten bool
-	Locks     []byte // of its first command; see AppendLocks
+	// Loads are what it has written in place, while it is not committed.
+	Loads []Load
+	Locks []byte // of its first command; see AppendLocks
+}
+
+// Load is a range of one table that was empty, and in which a transaction has written new objects.
+type Load struct {
+	command.Span
+	Size Size // of the objects; it is part of their table's
+}
+
+// AppendHidden appends where its loads are.
+func (t *Transaction) AppendHidden(h objects.Hidden) objects.Hidden {
+	for _, l := range t.Loads {
+		h = append(h, objects.HiddenSpan{Span: l.Span, Load: t.ID})
+	}
+	return h
 }
 
 // Partial reports whether the effects of a committed transaction are carried out in
@@ -41,6 +58,7 @@ func (t *Transaction) Partial() bool {
 const (
 	recordForgotten byte = 1 << iota
 	recordReleased
+	recordLoads
 )
 
 // AppendTransaction encodes one, without its id, which is in the key.
@@ -51,6 +69,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	}
 	if t.Released > 0 {
 		flags |= recordReleased
+	}
+	if len(t.Loads) > 0 {
+		flags |= recordLoads
 	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
@@ -65,6 +86,13 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	if t.Released > 0 {
 		dst = binary.AppendUvarint(dst, uint64(t.Released))
 	}
+	if len(t.Loads) > 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(t.Loads)))
+	}
+	for _, l := range t.Loads {
+		dst = appendText(appendText(dst, l.Start), l.End)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Size.Objects)), uint64(l.Size.Bytes))
+	}
 	return append(dst, t.Locks...)
 }
 
@@ -75,7 +103,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased {
+	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordLoads {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
@@ -98,6 +126,11 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	t.Chunks, t.Staged, t.Bytes = uint32(c.Uint()), int(c.Uint()), int(c.Uint())
 	if b[1]&recordReleased != 0 {
 		t.Released = int(c.Uint())
+	}
+	if b[1]&recordLoads != 0 {
+		for n := c.Uint(); n > 0 && !c.Bad; n-- {
+			t.Loads = append(t.Loads, Load{command.Span{Start: c.id(), End: c.id()}, Size{Objects: int64(c.Uint()), Bytes: int64(c.Uint())}})
+		}
 	}
 	if c.Bad {
 		return nil, Corrupt("transaction")

@@ -22,7 +22,7 @@ type Visible struct {
 // NewVisible is a state in which the staged effects of some transactions, and the
 // objects of some moves, count. hidden is what the reader's state hides.
 func NewVisible(r storage.Reader, hidden objects.Hidden, include []object.TransactionID, outgoing []object.LocationVersion) Visible {
-	s := Visible{State: objects.State{Store: objects.Store{Reader: r}, Hidden: hidden.Except(outgoing)}}
+	s := Visible{State: objects.State{Store: objects.Store{Reader: r}, Hidden: hidden.Except(include, outgoing)}}
 	if len(include) > 0 {
 		s.include = slices.SortedFunc(slices.Values(include), CompareTransactions)
 		s.include = slices.Compact(s.include)
