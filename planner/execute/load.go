@@ -237,14 +237,12 @@ func (l *loading) check(ctx context.Context, i int) error {
 			sets = append(sets, earlier.rows)
 		}
 	}
-	if len(sets) > 1 || !one.rows.Ascending() {
+	atCommit := tx.single && len(l.loads) == 1 // that is a part of the statement, and goes through the rows anyway
+	if len(sets) > 1 || !one.rows.Ascending() && !atCommit {
 		var last object.ID
 		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
-			for n := range rows {
-				if rows[n].ID == last {
-					return l.duplicate(i, &rows[n])
-				}
-				last = rows[n].ID
+			if r := repeatedRow(rows, &last); r != nil {
+				return l.duplicate(i, r)
 			}
 			return nil
 		})

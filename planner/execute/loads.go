@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -184,7 +183,11 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 		if !wanted(one) {
 			continue
 		}
+		var last object.ID
 		err := spilled.Each(ctx, []*spilled.Rows{one.rows}, func(rows []spilled.Row) error {
+			if r := repeatedRow(rows, &last); r != nil {
+				return t.keyTaken(r.ID, r.Row)
+			}
 			t.print.Backdate(one.savepoints, rows)
 			return nil
 		})
@@ -197,7 +200,7 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 }
 
 // batchBytes is about the memory that a batch of a load takes on its way to the partitions.
-const batchBytes = 4 << 20
+const batchBytes = 6 << 20
 
 // lockLoads locks the ranges of the loads, as LOCK TABLE would, and takes the memory to send them.
 func (t *Transaction) lockLoads(ctx context.Context) error {
@@ -241,68 +244,117 @@ func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, 
 	}}
 }
 
-// stream has all loads staged. The next batch is read while one is.
+// stream has all loads staged, and fails where an id comes twice. The next batch is made ready while one is staged.
 func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
-	var room []footprint.Object
-	var objects []*footprint.Object
-	var staging sync.WaitGroup // has the transaction, objects and failed for itself
-	var failed error
+	next, sent := new(loadBatch), new(loadBatch)
+	defer func() { sent.staging.Wait() }()
+	var last object.ID
 	for _, sets := range t.loads.byTable() {
 		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
-			if staging.Wait(); failed != nil {
-				return failed
+			if r := repeatedRow(rows, &last); r != nil {
+				return t.keyTaken(r.ID, r.Row)
 			}
-			room, objects = slices.Grow(room[:0], len(rows)), objects[:0]
-			for _, r := range rows {
-				if _, own := t.print.Own(r.ID); !own {
-					room = append(room, footprint.Object{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row})
-					objects = append(objects, &room[len(room)-1])
-				}
+			if err := next.fill(ctx, t, rows); err != nil {
+				return err
 			}
-			staging.Go(func() {
-				defer t.x.caught(&failed)
-				failed = t.stage(ctx, objects, stage)
-			})
+			if err := sent.finish(ctx, stage); err != nil {
+				return err
+			}
+			next, sent = sent, next
+			sent.send(stage)
 			return nil
 		})
-		if staging.Wait(); failed != nil || err != nil {
-			return cmp.Or(failed, err)
+		if err != nil {
+			return err
 		}
+	}
+	return sent.finish(ctx, stage)
+}
+
+// repeatedRow returns the first of ascending rows that has the id of the one before it. last is the id before the first, and becomes the last.
+func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
+	for i := range rows {
+		if rows[i].ID == *last {
+			return &rows[i]
+		}
+		*last = rows[i].ID
 	}
 	return nil
 }
 
-// stage has new objects of one table staged where they are to live.
-func (t *Transaction) stage(ctx context.Context, objects []*footprint.Object, stage command.Stage) error {
-	p, err := t.propose(ctx, nil, objects, nil, true)
-	if err != nil || len(objects) == 0 {
+// loadBatch is new objects of one table on their way to the partitions. It is used again and again.
+type loadBatch struct {
+	*proposal // nil: there are none
+	room      []footprint.Object
+	objects   []*footprint.Object
+	parts     []command.Share
+
+	staging sync.WaitGroup // has what follows for itself
+	votes   []*command.Vote
+	err     error
+}
+
+// fill takes the rows that the transaction has not written since, and finds where they are to live.
+func (b *loadBatch) fill(ctx context.Context, t *Transaction, rows []spilled.Row) (err error) {
+	b.room, b.objects = slices.Grow(b.room[:0], len(rows)), b.objects[:0]
+	for _, r := range rows {
+		if _, own := t.print.Own(r.ID); !own {
+			b.room = append(b.room, footprint.Object{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row})
+			b.objects = append(b.objects, &b.room[len(b.room)-1])
+		}
+	}
+	if len(b.objects) == 0 {
+		return nil
+	}
+	if b.proposal, err = t.propose(ctx, nil, b.objects, nil, true); err != nil {
 		return err
 	}
-	for {
-		if err := p.place(ctx); err != nil {
-			return err
+	return b.shareOut(ctx)
+}
+
+func (b *loadBatch) shareOut(ctx context.Context) (err error) {
+	if err = b.place(ctx); err == nil {
+		b.parts, err = b.shares(ctx)
+	}
+	return err
+}
+
+// send has the batch staged in the background.
+func (b *loadBatch) send(stage command.Stage) {
+	if b.proposal != nil {
+		b.staging.Go(func() {
+			defer b.x.caught(&b.err)
+			b.votes, b.err = stage(b.parts)
+		})
+	}
+}
+
+// finish returns when all that was sent is staged: what partitions have refused is sent again.
+func (b *loadBatch) finish(ctx context.Context, stage command.Stage) error {
+	for b.proposal != nil {
+		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
+			b.proposal = nil
+			return b.err
 		}
-		shares, err := p.shares(ctx)
-		if err != nil {
-			return err
-		}
-		votes, err := stage(shares)
-		if err != nil || !slices.ContainsFunc(votes, func(v *command.Vote) bool { return !v.Yes() }) {
-			return err
-		}
-		for i, v := range votes {
+		left := b.tables[0]
+		for i, v := range b.votes {
 			if v.Yes() {
-				p.tables[0].leaveOut(shares[i].Partition)
+				left.leaveOut(b.parts[i].Partition)
 			} else if v.Refusal == nil && v.Conflict != nil {
-				if n := slices.IndexFunc(p.tables[0].objects, func(o *footprint.Object) bool { return o.ID == v.Conflict.ID }); n >= 0 {
-					return t.keyTaken(p.tables[0].objects[n])
+				if n := slices.IndexFunc(left.objects, func(o *footprint.Object) bool { return o.ID == v.Conflict.ID }); n >= 0 {
+					return b.t.keyTaken(left.objects[n].ID, left.objects[n].Row)
 				}
 			}
 		}
-		if _, err := p.take(ctx, shares, votes); err != nil {
+		if _, err := b.take(ctx, b.parts, b.votes); err != nil {
 			return err
 		}
+		if err := b.shareOut(ctx); err != nil {
+			return err
+		}
+		b.send(stage)
 	}
+	return nil
 }
 
 // awaitLoads returns when the partitions have put the rows of the committed loads in their places, or when that cannot be told. Until
@@ -332,12 +384,12 @@ func (x *Executor) firstOf(ctx context.Context, p object.PartitionID, one *load,
 	return chunk, err
 }
 
-// keyTaken is the error about an object of a load that another transaction has created meanwhile. All that this one has
+// keyTaken is the error about an object of a load that comes twice, or that another transaction has created meanwhile. All that this one has
 // read was found unchanged before.
-func (t *Transaction) keyTaken(o *footprint.Object) error {
-	one := t.loads.list[slices.IndexFunc(t.loads.list, func(one *load) bool { return one.of.ID == o.ID.Table() })]
+func (t *Transaction) keyTaken(id object.ID, row []byte) error {
+	one := t.loads.list[slices.IndexFunc(t.loads.list, func(one *load) bool { return one.of.ID == id.Table() })]
 	table := t.print.Table(one.table)
-	err := one.duplicate(o.Row, nil)
+	err := one.duplicate(row, nil)
 	if failed := pgerror.As(err); failed != nil {
 		failed.Schema = t.Catalog().SchemaName(table.Schema)
 		if !mayRead(t.opts.Actor, table, shownColumns(table, failed)) {

@@ -117,6 +117,9 @@ func TestLoadOfRepeatedKeys(t *testing.T) {
 	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
 	l.loads("t", 0, 8000, "9000\tone\t0\n8500\tother\t0\n9000\tthird\t0\n", "(id)=(9000) already exists")
 	l.does("INSERT INTO t SELECT least(g, 7999) FROM generate_series(1, 8000) g", "(id)=(7999) already exists")
+	l.does("INSERT INTO t SELECT g * 7919 % 7999 FROM generate_series(0, 7999) g", "(id)=(0) already exists")
+	l.does("BEGIN; INSERT INTO t SELECT g * 7919 % 7999 FROM generate_series(0, 7999) g", "(id)=(0) already exists")
+	l.does("ROLLBACK", "")
 	l.finds("SELECT count(*) FROM t", 0)
 }
 
