@@ -36,13 +36,21 @@ func (t *Table) DirectoryID(id object.ID) object.ID {
 	if !t.Grouped() {
 		return id
 	}
-	key := []byte(id.Key())
-	var room [8]int
-	ends := t.keyEnds(room[:0], key, t.Placement.Group.Columns)
-	if ends == nil {
+	start := t.GroupStart(id)
+	if start == "" {
 		return id
 	}
-	return object.NewID(t.Placement.Group.ID, key[:ends[len(ends)-1]])
+	return object.NewID(t.Placement.Group.ID, []byte(start.Key()))
+}
+
+// GroupStart is the beginning of an id that all rows of its group have in this table; empty where it has not all the group's columns.
+func (t *Table) GroupStart(id object.ID) object.ID {
+	var room [8]int
+	ends := t.keyEnds(room[:0], []byte(id.Key()), t.Placement.Group.Columns)
+	if ends == nil {
+		return ""
+	}
+	return id[:len(id)-len(id.Key())+ends[len(ends)-1]]
 }
 
 // PlacementOptions are the options of the table's placement as they were given: the policy's own, and the

@@ -404,6 +404,9 @@ func TupleElements(tuple []byte) int {
 	return encodedElements(b, 0)
 }
 
+// RowElements is TupleElements of a stored row, which may be nil.
+func RowElements(row []byte) int { return TupleElements(row[min(len(row), 1):]) }
+
 // encodedElements is TupleElements of encoded values, which lie within so many rows.
 func encodedElements(values []byte, depth int) (elements int) {
 	for len(values) > 0 && depth < int(maxRecordDepth) {

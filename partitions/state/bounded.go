@@ -384,9 +384,7 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	}
 	elements := 0
 	for i := range w.Targets {
-		if row := w.Targets[i].Row; len(row) > 0 {
-			elements += datum.TupleElements(row[1:])
-		}
+		elements += datum.RowElements(w.Targets[i].Row)
 	}
 	if elements > maxValues {
 		return true

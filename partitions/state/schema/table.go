@@ -19,14 +19,7 @@ func (t *Table) TailStart(id object.ID) object.ID {
 	if !d.Grouped() || d.Placement.Static || d.Placement.Group.Columns == len(d.PrimaryKey) {
 		return ""
 	}
-	rest := []byte(id.Key())
-	for _, kind := range t.KeyTypes[:d.Placement.Group.Columns] {
-		var err error
-		if _, rest, err = datum.DecodeKeyPart(rest, kind); err != nil {
-			return ""
-		}
-	}
-	return id[:len(id)-len(rest)]
+	return d.GroupStart(id)
 }
 
 // Table is a descriptor made ready for execution. Immutable.
