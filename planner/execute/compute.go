@@ -22,6 +22,11 @@ type computed struct {
 
 // evaluation is what a write keeps while partitions evaluate it for a transaction.
 type evaluation struct {
+	// bars says of a delete that nobody else may create what is not there before the transaction ends.
+	bars bool
+	// yields says that it ends with errMoreRows where it cannot lock all that is in its ranges.
+	yields bool
+
 	// locks names the transaction's locks when the statement has read, where it has locked and read at once.
 	locks command.LockGrant
 	mu    sync.Mutex  // guards held
@@ -49,12 +54,12 @@ func (w *writing) compute(ctx context.Context) error {
 		if err != nil && !errors.Is(err, errPinned) {
 			return err
 		}
-		if err == nil && !again && w.spans == nil && w.placer == nil {
+		if err == nil && !again && w.ranges.spans == nil && w.placer == nil {
 			if again, err = w.stillNowhere(ctx); err != nil {
 				return err
 			}
 		}
-		if err == nil && !again && w.spans != nil {
+		if err == nil && !again && w.ranges.spans != nil {
 			if again, err = w.lockFound(ctx, answers); err != nil {
 				return err
 			}
@@ -81,10 +86,10 @@ func (w *writing) compute(ctx context.Context) error {
 // endSearches keeps others from starving a search. A statement that is a transaction of its own locks its ranges, as a command would.
 func (w *writing) endSearches(ctx context.Context, groups []group) error {
 	switch {
-	case w.yields:
+	case w.evaluation.yields:
 		return errMoreRows
 	case w.tx.single:
-		return w.tx.lockRanges(ctx, partsOf(groups), w.spans, w.cmd.Kind.WriteLock())
+		return w.tx.lockRanges(ctx, partsOf(groups), w.ranges.spans, w.cmd.Kind.WriteLock())
 	}
 	return nil
 }
@@ -101,8 +106,8 @@ func (w *writing) giveBack(ctx context.Context, since int) error {
 // evaluateOnce is one round.
 func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []computed, again bool, err error) {
 	if w.cmd.Home {
-		groups = []group{{part: w.home}}
-	} else if w.spans != nil {
+		groups = []group{{part: w.ranges.home}}
+	} else if w.ranges.spans != nil {
 		groups = w.everywhere()
 	} else {
 		if err := w.place(ctx); err != nil {
@@ -133,7 +138,7 @@ func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []c
 			again = true
 		case a.got.Result == nil:
 			return nil, nil, false, a.got.Err // it has read nothing
-		case len(a.got.Result.Absent) > 0 && w.spans == nil:
+		case len(a.got.Result.Absent) > 0 && w.ranges.spans == nil:
 			elsewhere, err := w.absent(ctx, a.group, a.got.Result.Absent)
 			if err != nil {
 				return nil, nil, false, err
@@ -187,7 +192,7 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 			return nil, err
 		}
 	}
-	if w.spans == nil && !w.tx.locksNoMore(len(w.items)) {
+	if w.ranges.spans == nil && !w.tx.locksNoMore(len(w.items)) {
 		mode := w.cmd.Kind.WriteLock()
 		if len(groups) == 1 {
 			return w.evaluateLocking(ctx, groups[0], requests[0], mode)
@@ -196,7 +201,7 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 			return nil, err
 		}
 	}
-	if len(groups) == 1 && w.spans == nil { // of several, all have to see one state
+	if len(groups) == 1 && w.ranges.spans == nil { // of several, all have to see one state
 		return w.evaluate(ctx, nil, groups[0], requests[0]), nil
 	}
 	from, err := w.x.snapshot(ctx, partsOf(groups))
@@ -262,8 +267,8 @@ func (w *writing) request(ctx context.Context, g group) (*command.Evaluate, erro
 		return nil, err
 	}
 	e := &command.Evaluate{Write: cmd}
-	if w.cmd.Home || w.spans != nil {
-		e.View, err = w.tx.rangeView(ctx, g.part, w.table, w.spans, w.cmd.Home, true)
+	if w.cmd.Home || w.ranges.spans != nil {
+		e.View, err = w.tx.rangeView(ctx, g.part, w.table, w.ranges.spans, w.cmd.Home, true)
 		return e, err
 	}
 	for i := range cmd.Targets {
@@ -355,7 +360,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 			}
 			w.tx.print.Write(e.ID, e.Kind, e.Row)
 		}
-		if w.bars {
+		if w.evaluation.bars {
 			for _, n := range a.got.Result.Absent {
 				w.tx.print.Write(w.items[a.group.at[n]].ID, command.EffectDelete, nil)
 			}
@@ -395,7 +400,7 @@ func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.
 			return err
 		}
 	}
-	if w.spans == nil {
+	if w.ranges.spans == nil {
 		for k, n := range a.got.Result.Absent {
 			if err := look(ctx, k); err != nil {
 				return err

@@ -162,7 +162,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	if err := w.prepare(ctx, e, n.of, kind, &plan.Program{}, ids); err != nil {
 		return err
 	}
-	w.bars = kind == command.Delete // who builds the index may be about to create the entry of the row as it was
+	w.evaluation.bars = kind == command.Delete // who builds the index may be about to create the entry of the row as it was
 	for i, id := range ids {
 		if kind == command.Create {
 			w.items[i].Row = datum.AppendRow(nil, values[id])

@@ -125,7 +125,7 @@ func (w *writing) leftHome(ctx context.Context, refusal *command.Refusal) bool {
 		return false
 	}
 	w.cmd.Home = false
-	w.x.groupLeft(ctx, w.table, w.spans[0].Start)
+	w.x.groupLeft(ctx, w.table, w.ranges.spans[0].Start)
 	return true
 }
 
@@ -133,11 +133,11 @@ func (w *writing) leftHome(ctx context.Context, refusal *command.Refusal) bool {
 // and holds them all, or else in all partitions.
 func (w *writing) overSpans(ctx context.Context) error {
 	if w.cmd.Home {
-		groups := []group{{part: w.home}}
+		groups := []group{{part: w.ranges.home}}
 		if err := w.transact(ctx, groups); err != nil || w.cmd.Home {
 			return err
 		}
-		w.x.groupLeft(ctx, w.table, w.spans[0].Start)
+		w.x.groupLeft(ctx, w.table, w.ranges.spans[0].Start)
 	}
 	return w.transact(ctx, w.everywhere())
 }

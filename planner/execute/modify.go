@@ -31,8 +31,8 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 }
 
 func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
-	w := &writing{spans: objects.Spans}
-	w.yields = e.tx != nil && e.tx.opts.ReadCommitted && e.depth == 0 // a foreign key must reach all rows
+	w := &writing{ranges: keyRanges{spans: objects.Spans}}
+	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && e.depth == 0 // a foreign key must reach all rows
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
@@ -56,9 +56,9 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	if len(objects.Spans) > 0 {
 		w.cmd.Lookup = m.Access.Lookup.Resolve(&e.env)
 	}
-	if w.home = e.home(ctx, m.Table, &objects); w.home != 0 {
+	if w.ranges.home = e.home(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true
-		e.facts.prefix(w.home)
+		e.facts.prefix(w.ranges.home)
 	}
 	if err := w.run(ctx); err != nil {
 		return err

@@ -80,7 +80,7 @@ func (w *writing) count(ctx context.Context, groups []group, votes []*command.Vo
 			continue
 		case v.Refusal == nil:
 			return isDone, internalError("partition %d finds a conflict with what was not read", groups[i].part)
-		case w.spans == nil && final(v.Refusal, false, tries):
+		case w.ranges.spans == nil && final(v.Refusal, false, tries):
 			w.refused(groups[i], v.Refusal)
 			sum = isElsewhere
 			continue

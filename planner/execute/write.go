@@ -17,26 +17,27 @@ import (
 type writing struct {
 	job
 	cmd      command.Write // what is the same for all partitions
-	spans    []command.Span
-	home     object.PartitionID // of all objects in spans, where cmd.Home
-	lockTime time.Duration      // that it may wait for locks
-	// bars says of a delete that nobody else may create what is not there before the transaction ends.
-	bars bool
-	// yields says that it ends with errMoreRows where it cannot lock all that is in spans.
-	yields bool
-
-	placer placer // of objects that are created and live nowhere; nil: their home is where the key says
-	// pinned are ids that were given a location only so that the statement sees at
-	// one instant that there is no object.
-	pinned []object.ID
+	lockTime time.Duration // that it may wait for locks
+	ranges   keyRanges     // in place of items
+	placer   placer        // of objects that are created and live nowhere; nil: their home is where the key says
 
 	affected   int64
 	output     output
 	updates    updates
 	evaluation evaluation
+	single     singleWrite
+}
 
-	oneGroup  [1]group
-	oneTarget [1]command.Target
+// keyRanges are what a write searches for its objects.
+type keyRanges struct {
+	spans []command.Span     // nil: the objects are named
+	home  object.PartitionID // of all objects in spans, where cmd.Home
+}
+
+// singleWrite is room for the write of one object, so that it allocates nothing.
+type singleWrite struct {
+	group  [1]group
+	target [1]command.Target
 }
 
 // placer finds places for the objects of a create.
@@ -47,7 +48,7 @@ type placer interface {
 	foundAtOnce(ctx context.Context) (done bool, err error)
 }
 
-// prepare makes the write of a table's objects ready, by their ids or, where the caller sets spans, by these.
+// prepare makes the write of a table's objects ready, by their ids or, where the caller sets ranges, by these.
 func (w *writing) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.Program, ids []object.ID) error {
 	w.lockTime, w.output.held = e.settings.LockTimeout, &e.held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Program: p.Encoded, Context: e.context(p)}
@@ -78,10 +79,20 @@ func (w *writing) run(ctx context.Context) error {
 	}
 	ctx, stop := lockTime(ctx, w.lockTime)
 	defer stop()
-	if w.spans != nil {
+	if w.ranges.spans != nil {
 		return w.overSpans(ctx)
 	}
-	defer w.unpin()
+	return w.overItems(ctx)
+}
+
+// overItems carries out a write of named objects, in as many rounds as it takes to find them.
+func (w *writing) overItems(ctx context.Context) error {
+	var pinned []object.ID
+	defer func() {
+		if len(pinned) > 0 {
+			w.x.deps.Directory.Release(pinned) // the oracle keeps what exists
+		}
+	}()
 	if w.placer != nil {
 		if done, err := w.placer.foundAtOnce(ctx); done || err != nil {
 			return err
@@ -92,16 +103,16 @@ func (w *writing) run(ctx context.Context) error {
 		if err := w.place(ctx); err != nil {
 			return err
 		}
-		if err := w.pin(ctx); err != nil {
+		var err error
+		if pinned, err = w.pin(ctx, pinned); err != nil {
 			return err
 		}
-		var err error
 		if len(w.items) == 1 {
 			if w.items[0].done {
 				return nil
 			}
-			w.oneGroup[0] = group{part: w.items[0].part, at: zeroIndex[:]}
-			groups = w.oneGroup[:]
+			w.single.group[0] = group{part: w.items[0].part, at: zeroIndex[:]}
+			groups = w.single.group[:]
 		} else if groups, err = w.groups(ctx, groups, len(w.items)); len(groups) == 0 {
 			return err
 		}
@@ -217,13 +228,13 @@ func (w *writing) confirmOld(ctx context.Context, at []int) (found int, err erro
 
 // pin gives ids that live nowhere a location, where the statement also means objects
 // that do: all are to be seen at one instant, and the absence of an object can be seen
-// only where it would be.
-func (w *writing) pin(ctx context.Context) error {
+// only where it would be. It appends them to pinned, also where it fails: they are to be released.
+func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, error) {
 	var nowhere []int
 	live := false
 	for i := range w.items {
 		if err := look(ctx, i); err != nil {
-			return err
+			return pinned, err
 		}
 		if w.items[i].nowhere {
 			nowhere = append(nowhere, i)
@@ -232,7 +243,7 @@ func (w *writing) pin(ctx context.Context) error {
 		}
 	}
 	if !live || len(nowhere) == 0 {
-		return nil
+		return pinned, nil
 	}
 	at, _, err := w.assign(ctx, w.tx, func(int) (assignments []catalog.Assignment, _ []int, err error) {
 		assignments = make([]catalog.Assignment, len(nowhere))
@@ -245,24 +256,17 @@ func (w *writing) pin(ctx context.Context) error {
 	})
 	for _, i := range at {
 		w.items[i].done = false
-		w.pinned = append(w.pinned, w.items[i].ID)
+		pinned = append(pinned, w.items[i].ID)
 	}
-	return err
-}
-
-// unpin lets the ids that pin has placed be given up. The oracle keeps what exists.
-func (w *writing) unpin() {
-	if len(w.pinned) > 0 {
-		w.x.deps.Directory.Release(w.pinned)
-	}
+	return pinned, err
 }
 
 // writePart has one partition execute the statement.
 func (w *writing) writePart(ctx context.Context, g group) error {
 	cmd := &w.cmd
 	if len(w.items) == 1 {
-		w.oneTarget[0] = w.items[0].Target
-		cmd.Targets = w.oneTarget[:]
+		w.single.target[0] = w.items[0].Target
+		cmd.Targets = w.single.target[:]
 	} else {
 		part, err := w.part(ctx, g)
 		if err != nil {
@@ -290,7 +294,7 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
 	part := w.cmd
 	part.Context.Seed = seedFor(w.cmd.Context.Seed, g.part)
-	if part.Spans = w.spans; w.spans != nil {
+	if part.Spans = w.ranges.spans; w.ranges.spans != nil {
 		return &part, nil
 	}
 	part.Context.Seed += uint64(g.at[0]) // a partition may be asked in pieces
