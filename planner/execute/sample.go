@@ -139,15 +139,23 @@ func (s *sampling) partition(ctx context.Context, p object.PartitionID, share in
 	if err != nil {
 		return nil, false, err
 	}
+	var unread object.ID // where keys have gaps a run goes on behind the last: rows that are read twice would look frequent
 	for _, from := range places {
 		if s.bytes > sampleBytes {
 			break
 		}
-		run, _, err := s.run(ctx, p, command.Span{Start: from, End: all.End}, sampleRun, false)
+		run, _, err := s.run(ctx, p, command.Span{Start: max(from, unread), End: all.End}, sampleRun, false)
 		if err != nil {
 			return nil, false, err
 		}
+		if len(run) == 0 {
+			break
+		}
 		runs = append(runs, run)
+		if unread, err = s.key(run[len(run)-1]); err != nil {
+			return nil, false, err
+		}
+		unread += "\x00"
 	}
 	return runs, false, nil
 }

@@ -8,15 +8,19 @@ import (
 )
 
 // TestAnalyze samples a table that is read whole, and one that is not: its share of each partition is larger than what
-// a sample reads there.
+// a sample reads there. Where keys have gaps, no row is read twice.
 func TestAnalyze(t *testing.T) {
 	f := newFixture(t)
 	f.run("CREATE TABLE large (id int PRIMARY KEY, a int)")
 	f.run("INSERT INTO large SELECT g * 3, g / 5 FROM generate_series(1, 20000) AS g")
+	f.run("CREATE TABLE gaps (id int PRIMARY KEY, a int)")
+	f.run("INSERT INTO gaps SELECT g + g / 2000 * 100000, g FROM generate_series(1, 20000) AS g")
+	f.run("CREATE TABLE tenants (id int, a int, PRIMARY KEY (a, id))")
+	f.run("INSERT INTO tenants SELECT g, g % 10 * 1000 FROM generate_series(1, 20000) AS g")
 	for _, c := range []struct {
 		table    string
 		rows, as float64
-	}{{"t", 200, 10}, {"large", 20000, 4000}} {
+	}{{"t", 200, 10}, {"large", 20000, 4000}, {"gaps", 20000, 20000}, {"tenants", 20000, 10}} {
 		table := f.plan("SELECT * FROM " + c.table).Tables[0]
 		before := f.x.Statistics().Version()
 		if rows, err := f.x.Analyze(context.Background(), table); err != nil || float64(rows) != c.rows {
