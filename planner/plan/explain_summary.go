@@ -39,7 +39,7 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	}
 	if len(f.Partitions) > 0 {
 		say("Partitions", numbers(f.Partitions))
-		say("Atomicity", atomicity(p.Root, f))
+		say("Atomicity", p.atomicity(f))
 	}
 	say("Rounds", int64(f.Rounds))
 	if !f.Analyzed {
@@ -93,14 +93,16 @@ func (p *Plan) types(say func(name string, value any)) {
 }
 
 // atomicity says how what is done in several partitions is one step.
-func atomicity(root Root, f *Facts) string {
-	if f.Prefix {
-		return "one partition, the home of all rows"
+func (p *Plan) atomicity(f *Facts) string {
+	if !p.severalSteps() || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
+		if f.Prefix {
+			return "one partition, the home of all rows"
+		}
+		if f.Needed <= 1 {
+			return "one partition"
+		}
 	}
-	if f.Needed <= 1 {
-		return "one partition"
-	}
-	switch r := root.(type) {
+	switch r := p.Root.(type) {
 	case *Move:
 		return "found at one instant, moved in batches"
 	case *Insert:
@@ -114,6 +116,25 @@ func atomicity(root Root, f *Facts) string {
 		return "all partitions or none"
 	}
 	return "read at one instant"
+}
+
+// severalSteps reports whether a statement asks partitions for more than one scan or write.
+func (p *Plan) severalSteps() bool {
+	var query Stage
+	switch r := p.Root.(type) {
+	case *Query:
+		query = r.Stage
+	case *ModifyRows:
+		query = r.Source
+	case *Insert:
+		return len(p.Scans(r.Source)) > 0
+	default:
+		return len(p.Scans(nil)) > 0
+	}
+	if first, ok := ScanOf(query); ok && first.Joined != nil { // the other plan, which reads table by table, does not count
+		return len(p.Scans(nil)) > 0
+	}
+	return len(p.Scans(query)) > 1
 }
 
 func objectText(o FactObject) string {
