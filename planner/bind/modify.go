@@ -285,7 +285,7 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	m := &plan.Move{Table: t}
 	var where expr.Expr
 	if s.Where != nil {
-		if where, err = b.Condition(s.Where, "WHERE", &Clause{Name: "WHERE", Scope: sc}); err != nil {
+		if where, err = b.moveCondition(s.Where, sc); err != nil {
 			return nil, err
 		}
 	}
@@ -301,6 +301,14 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	}
 	b.program(&m.Program)
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
+}
+
+// moveCondition binds the WHERE of a MOVE. Partitions judge it, so its subqueries are run once, before, where they can be.
+func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
+	if x, err := b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc, once: true}); err == nil {
+		return x, nil
+	}
+	return b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc})
 }
 
 // destination binds where a MOVE moves to, and what it has to know of each object for that.

@@ -30,7 +30,7 @@ func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 	}
 	var where expr.Expr
 	if s.Where != nil {
-		if where, err = b.Condition(s.Where, "WHERE", &Clause{Name: "WHERE", Scope: &Scope{relations: []*relation{r}}}); err != nil {
+		if where, err = b.moveCondition(s.Where, &Scope{relations: []*relation{r}}); err != nil {
 			return nil, err
 		}
 		if err := ofGroups(first, where, s); err != nil {
