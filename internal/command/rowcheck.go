@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -17,12 +18,12 @@ type RowCheck struct {
 	Cond     expr.Expr
 }
 
-// RefuseRow returns the error of the first check that the row in env does not pass (42501, 44000): of the
+// RefuseRow returns the error of the first check of row level security that the row in env does not pass (42501): of the
 // checks of a row that exists, or of those of a new one. As in PostgreSQL, NULL does not pass.
 func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) error {
 	for i := range checks {
 		c := &checks[i]
-		if c.Existing != existing {
+		if c.View != "" || c.Existing != existing {
 			continue
 		}
 		ok, null, err := expr.EvalBool(c.Cond, env)
@@ -32,9 +33,6 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 		if ok && !null {
 			continue
 		}
-		if c.View != "" {
-			return pgerror.New("44000", "new row violates check option for view \"%s\"", c.View)
-		}
 		which := "policy"
 		if c.Policy != "" {
 			which += " \"" + c.Policy + "\""
@@ -43,6 +41,28 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 			which += " (USING expression)"
 		}
 		return pgerror.New(pgerror.InsufficientPrivilege, "new row violates row-level security %s for table \"%s\"", which, table)
+	}
+	return nil
+}
+
+// RefuseInView returns the error of the first view WITH CHECK OPTION that does not show the row in env (44000). As in
+// PostgreSQL, it comes behind the table's constraints, and only for a row that is written. The error names the table, by which
+// the client's node decides who may see the row.
+func RefuseInView(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
+	for i := range checks {
+		c := &checks[i]
+		if c.View == "" {
+			continue
+		}
+		ok, null, err := expr.EvalBool(c.Cond, env)
+		if err != nil {
+			return err
+		}
+		if !ok || null {
+			e := ConstraintError(pgerror.WithCheckOptionViolation, t, "", "new row violates check option for view \"%s\"", c.View)
+			e.Detail = failingRow(t, env)
+			return e
+		}
 	}
 	return nil
 }

@@ -221,6 +221,7 @@ const (
 	InvalidTableDefinition          = "42P16"
 	InvalidObjectDefinition         = "42P17"
 	ReservedName                    = "42939"
+	WithCheckOptionViolation        = "44000"
 	TooManyConnections              = "53300"
 	DiskFull                        = "53100"
 	OutOfMemory                     = "53200"

@@ -18,7 +18,7 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 	n.reads = c.Constraint != "" || len(c.Target) > 0
 	if c.Constraint != "" {
 		if c.Constraint == n.table.KeyName && !n.table.HiddenKey() {
-			n.binder.Need(n.table.OID, privilege.Select, n.table.PrimaryKey...)
+			n.target.need(privilege.Select, n.table.PrimaryKey...)
 			return nil
 		}
 		for i := range n.table.Indexes {
@@ -27,7 +27,7 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 					return deferrableArbiter(n.table, x)
 				}
 				p.Arbiter = x
-				n.binder.Need(n.table.OID, privilege.Select, x.Columns()...)
+				n.target.need(privilege.Select, x.Columns()...)
 				return nil
 			}
 		}
@@ -71,7 +71,7 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 			if !slices.Contains(columns, i) {
 				columns = append(columns, i)
 			}
-			n.binder.Need(n.table.OID, privilege.Select, i)
+			n.target.need(privilege.Select, i)
 			continue
 		}
 		x, err := n.binder.Expr(t.Expr, &Clause{Name: "ON CONFLICT", Scope: scope, NoQueries: pgerror.NotSupported("a subquery in the target of ON CONFLICT")})

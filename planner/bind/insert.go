@@ -84,8 +84,16 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err := target.asOwner(func() error { return b.insertSecurity(n, r.read || ins.reads) }); err != nil {
 		return nil, err
 	}
-	if n.Security = append(n.Security, target.checks...); n.Conflict == command.ConflictUpdates {
+	switch {
+	case n.Conflict == command.ConflictFails:
+		n.Security = append(n.Security, target.checks...)
+	case !target.asks: // partitions know which of the rows are written
 		n.Program.Checks = append(n.Program.Checks, target.checks...)
+	case n.Updates != nil:
+		n.Updates.Checks = target.checks
+	default:
+		return nil, pgerror.NotSupported("ON CONFLICT DO NOTHING through a view whose CHECK OPTION has a subquery that depends on the row in this way").
+			WithHint("%s", errPerRow().Hint)
 	}
 	b.program(&n.Program)
 	if n.Updates != nil {
@@ -478,7 +486,7 @@ func (n *inserter) conflict(p *plan.Insert) error {
 	if err != nil {
 		return err
 	}
-	if inPlace && !a.asks(where) {
+	if inPlace && !a.asks(where) && !n.target.asks {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.others())
 		return err

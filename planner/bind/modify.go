@@ -121,7 +121,7 @@ func (m *modification) plan(a *assigner) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.kind == command.Update {
+	if m.kind == command.Update && !m.target.asks {
 		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
 	}
 	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Cacheable: true}
@@ -139,7 +139,7 @@ func (m *modification) root(a *assigner, out *plan.Modify, secure expr.Expr) (ro
 	if err != nil {
 		return nil, err
 	}
-	if m.from != nil || volatile || rekeys || a.asks(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.changes {
+	if m.from != nil || volatile || rekeys || m.target.asks || a.asks(slices.Concat(m.project, []expr.Expr{m.where})...) || m.binder.changes {
 		m.table.Secure = secure
 		return m.byQuery(a, out.Program.Checks, rekeys)
 	}

@@ -42,7 +42,9 @@ func (m *modification) byQuery(a *assigner, checks []command.RowCheck, rekeys bo
 	if err := a.setsFromNew(out, set); err != nil {
 		return nil, err
 	}
-	out.Program.Checks = checks
+	if out.Program.Checks = checks; m.target.asks {
+		out.Checks = m.target.checks
+	}
 	m.binder.program(&out.Program)
 	m.binder.plan(&out.Source, q)
 	return out, nil

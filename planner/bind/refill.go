@@ -22,7 +22,7 @@ type NewValue struct {
 func Refill(ctx context.Context, c Config, t *catalog.Table, set []NewValue) (*plan.Plan, error) {
 	b := New(ctx, c)
 	b.Use(t)
-	m := &modification{binder: b, kind: command.Update, table: &logical.Table{Table: t}}
+	m := &modification{binder: b, target: &written{}, kind: command.Update, table: &logical.Table{Table: t}}
 	m.table.Base = b.optimizer.Columns(len(t.Columns) + len(catalog.SystemColumns))
 	row := &assigner{binder: b, table: t}
 	for _, n := range set {

@@ -25,6 +25,7 @@ type written struct {
 	// conditions are those of single views, and checks what CHECK OPTION demands of the new row, which
 	// begins at 0.
 	conditions, checks []command.RowCheck
+	asks               bool          // checks have queries that are run for each row: partitions cannot test them
 	views              []writtenView // from the one that is named
 	owner              object.OID    // the view whose owner writes the table; 0: who executes
 	verb               string        // of errors: "insert into"
@@ -179,8 +180,8 @@ func (w *written) condition(s *ast.Select) error {
 			continue
 		}
 		if asksPerRow(c.Cond) {
-			return pgerror.NotSupported("WITH CHECK OPTION of a view whose condition has a subquery that depends on the row in this way").
-				WithHint("%s", errPerRow().Hint)
+			w.asks = true
+			b.repeats(c.Cond) // the statement's condition has them, too
 		}
 		w.checks = append(w.checks, c)
 	}
@@ -289,15 +290,13 @@ func (w *written) asOwner(fn func() error) error {
 	return fn()
 }
 
-// ViewWritable are the columns of a new view that can be written. An error says that its CHECK OPTION cannot be kept.
-func (b *Binder) ViewWritable(v *catalog.Table) ([]int, error) {
+// ViewWritable are the columns of a new view that can be written.
+func (b *Binder) ViewWritable(v *catalog.Table) []int {
 	needs, nodes := b.needs, b.optimizer.Expressions()
 	defer func() { b.needs = needs; b.optimizer.Forget(nodes) }()
 	w, err := b.openView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
-	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported && v.View.Check != catalog.NoCheck {
-		return nil, err
-	} else if err != nil {
-		return nil, nil
+	if err != nil {
+		return nil
 	}
 	var list []int
 	for i, c := range w.views[0].columns {
@@ -305,5 +304,5 @@ func (b *Binder) ViewWritable(v *catalog.Table) ([]int, error) {
 			list = append(list, i)
 		}
 	}
-	return list, nil
+	return list
 }

@@ -224,10 +224,8 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 }
 
 // setWritable finds out whether a new view can be written through.
-func (b *binder) setWritable(t *catalog.Table) (err error) {
-	if t.View.Writable, err = b.ViewWritable(t); err != nil {
-		return err
-	}
+func (b *binder) setWritable(t *catalog.Table) error {
+	t.View.Writable = b.ViewWritable(t)
 	if t.View.Writable == nil && t.View.Check != catalog.NoCheck {
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views")
 	}

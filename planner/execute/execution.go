@@ -255,6 +255,11 @@ func (e *Execution) toClient(err error) error {
 		}
 		failed, err = &copied, &copied
 	}
+	if failed.Code == pgerror.WithCheckOptionViolation { // it is about the view
+		copied := *failed
+		copied.Schema, copied.Table = "", ""
+		return &copied
+	}
 	return err
 }
 

@@ -114,6 +114,9 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
+	if err := f.refuseInView(row); err != nil {
+		return err
+	}
 	size := createdBytes + int64(len(id)+len(encoded))
 	if other, err := f.m.NewID(row); err != nil {
 		return err
@@ -140,4 +143,17 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 		return errTooLarge("the statement", f.e.x.cfg.TransactionBytes)
 	}
 	return f.e.held.Add(ctx, size)
+}
+
+// refuseInView tests a new row by the views whose queries are run for each. These do not see what the statement writes.
+func (f *foundRows) refuseInView(row []datum.Datum) error {
+	if f.m.Checks == nil {
+		return nil
+	}
+	defer f.e.tx.print.Past()()
+	env := &f.e.env
+	outer := env.Row
+	defer func() { env.Row = outer }()
+	env.Row = row[:len(f.m.Table.Columns)]
+	return command.RefuseInView(f.m.Checks, env, f.m.Table)
 }

@@ -30,6 +30,9 @@ func (r *rekeyed) add(f *foundRows, from, to object.ID, row []datum.Datum, encod
 	outer := env.Row
 	env.Row = values
 	err := command.RefuseRow(f.m.Program.Checks, false, env, t.Name)
+	if err == nil {
+		err = command.RefuseInView(f.m.Program.Checks, env, t)
+	}
 	env.Row = outer
 	if err != nil {
 		return err

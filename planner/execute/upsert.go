@@ -39,6 +39,9 @@ func (in *insertion) upsert(ctx context.Context) error {
 	for _, row := range in.made {
 		have := there[row.ID]
 		if have == nil {
+			if err := found.refuseInView(row.Values); err != nil {
+				return err
+			}
 			missing, order = append(missing, row), append(order, true)
 			continue
 		}
@@ -69,6 +72,7 @@ func (in *insertion) upsert(ctx context.Context) error {
 	updated := e.affected
 	create := &plan.Insert{Table: t, Returning: n.Returning}
 	create.Program.Project, create.Program.Params, create.Program.Volatile = n.Program.Project, n.Program.Params, n.Program.Volatile
+	create.Program.Checks = n.Program.Checks
 	create.Program.Encoded = command.EncodeProgram(&create.Program.Program)
 	in.n, in.made, e.rows = create, missing, nil
 	if err := in.write(ctx, e.constraintsOf(t, command.Create, nil)); err != nil {

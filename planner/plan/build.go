@@ -64,6 +64,9 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	if err := n.rules.constraints.Test(env); err != nil {
 		return Created{}, err
 	}
+	if err := command.RefuseInView(n.Security, env, n.Table); err != nil {
+		return Created{}, err
+	}
 	var room [8]datum.Datum
 	key, drawn := room[:0], false
 	for _, c := range n.Table.PrimaryKey {

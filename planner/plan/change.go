@@ -23,7 +23,7 @@ type Insert struct {
 	// Source produces the rows of INSERT ... SELECT; Rows then has one element,
 	// whose expressions are over the source's row.
 	Source Stage
-	// Security holds what row level security demands of the rows.
+	// Security holds what row level security demands of the rows; without ON CONFLICT, also what views do.
 	Security []command.RowCheck
 	// Conflict says what happens to a row whose key exists.
 	Conflict command.OnConflict

@@ -26,6 +26,8 @@ type ModifyRows struct {
 	// Program is that of an INSERT ... ON CONFLICT DO UPDATE: Set takes the columns that change
 	// from the new row.
 	Program Program
+	// Checks are what views demand of the new rows, where that takes queries for each row; else Program has them.
+	Checks []command.RowCheck
 	// Serial are columns that get the next value of their sequence.
 	Serial []int
 	// Returning are over the rows of Source; nil: no rows are returned.

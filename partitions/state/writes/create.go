@@ -14,7 +14,11 @@ func (o *Writing) create(i int, c *Cell) error {
 	if err := o.decode(objects.Record{Row: row}); err != nil {
 		return err
 	}
-	if err := o.test(objects.Record{Row: row}); err != nil {
+	checks := o.Prog.Checks
+	if c.Present {
+		checks = nil // this row is not written
+	}
+	if err := o.test(objects.Record{Row: row}, checks); err != nil {
 		return err
 	}
 	if !c.Present {

@@ -240,7 +240,7 @@ func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 	if err := command.RefuseRow(o.Prog.Checks, false, &w.Env, o.Table.Desc.Name); err != nil {
 		return err
 	}
-	if err := o.test(c.Record); err != nil {
+	if err := o.test(c.Record, o.Prog.Checks); err != nil {
 		return err
 	}
 	into := w.Out[:0]
@@ -297,18 +297,24 @@ func (o *Writing) decode(r objects.Record) error {
 	return nil
 }
 
-// test tests Env.Row by the table's constraints. It was made of a row that may have been decoded in part:
-// an error shows all of it.
-func (o *Writing) test(of objects.Record) error {
+// test tests Env.Row by the table's constraints, and by the views among checks. It was made of a row that may have
+// been decoded in part: an error shows all of it.
+func (o *Writing) test(of objects.Record, checks []command.RowCheck) error {
 	env := &o.Worker.Env
-	err := o.Table.Rules.Test(env)
+	test := func() error {
+		if err := o.Table.Rules.Test(env); err != nil {
+			return err
+		}
+		return command.RefuseInView(checks, env, o.Table.Desc)
+	}
+	err := test()
 	if err == nil || !o.partial(of) {
 		return err
 	}
 	whole := make([]datum.Datum, o.Table.Columns)
 	if row, big := command.AppendRow(env.Interrupt, nil, env.Row[:o.Table.Columns]); big == nil && datum.DecodeRowBy(o.Worker, row, whole, nil, nil) == nil {
 		copy(env.Row, whole)
-		err = o.Table.Rules.Test(env)
+		err = test()
 	}
 	return err
 }

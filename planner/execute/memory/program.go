@@ -96,7 +96,10 @@ func (m *machine) set(over, row []datum.Datum) ([]datum.Datum, error) {
 	if err != nil {
 		return nil, err
 	}
-	return out, rules.Test(&m.env)
+	if err := rules.Test(&m.env); err != nil {
+		return nil, err
+	}
+	return out, command.RefuseInView(m.prog.Checks, &m.env, m.t)
 }
 
 func failed(err error) *command.Result {
@@ -196,6 +199,10 @@ func (m *machine) create(cmd *command.Write, target *command.Target, o stored, e
 		return err
 	}
 	if !exists {
+		m.env.Row = excluded
+		if err := command.RefuseInView(m.prog.Checks, &m.env, m.t); err != nil {
+			return err
+		}
 		delete(m.p.gone, target.ID)
 		version := target.Version
 		return m.store(target.ID, excluded, make([]datum.Datum, len(excluded)), version, result)
