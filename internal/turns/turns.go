@@ -27,13 +27,17 @@ var processors = runtime.GOMAXPROCS(0)
 func New(check func() error) *Turns { return &Turns{make(chan struct{}, max(1, processors-1)), check} }
 
 // Turn is the last one of a computation. The zero value is that of one that begins.
-type Turn struct{ ends time.Time }
+type Turn struct {
+	ends time.Time
+	err  error // that has ended the computation
+}
 
 // Next is called by a computation from time to time, several times in a turn. At the end of its turn
-// it waits for the next one, behind all who wait already. The error is that of New's check.
+// it waits for the next one, behind all who wait already. The error is that of New's check, and is returned
+// from then on: who could not return it at once has gone on with a result that means nothing.
 func (t *Turns) Next(turn *Turn) error {
-	if t == nil {
-		return nil
+	if t == nil || turn.err != nil {
+		return turn.err
 	}
 	now := time.Now()
 	switch {
@@ -41,8 +45,8 @@ func (t *Turns) Next(turn *Turn) error {
 	case now.Before(turn.ends):
 		return nil
 	default:
-		if err := t.check(); err != nil {
-			return err
+		if turn.err = t.check(); turn.err != nil {
+			return turn.err
 		}
 		t.slots <- struct{}{}
 		// A turn that nobody ends: its computation may be over before, or wait for something.

@@ -17,7 +17,7 @@ func TestTurns(t *testing.T) {
 	for range 8 {
 		done.Go(func() {
 			for range 5 {
-				_ = all.Next(&Turn{time.Now().Add(-Length)}) // it has computed for so long
+				_ = all.Next(&Turn{ends: time.Now().Add(-Length)}) // it has computed for so long
 				if !over.Load() {
 					t.Error("somebody has not waited")
 				}
@@ -49,7 +49,18 @@ func TestCheck(t *testing.T) {
 	if err := all.Next(&Turn{}); err != nil {
 		t.Errorf("a first turn: %v", err)
 	}
-	if err := all.Next(&Turn{time.Now().Add(-Length)}); !errors.Is(err, full) {
+	if err := all.Next(&Turn{ends: time.Now().Add(-Length)}); !errors.Is(err, full) {
 		t.Errorf("a second turn: %v", err)
+	}
+}
+
+// TestCheckEndsForGood: a comparison that was ended has no error of its own, so who asks next must hear of it.
+func TestCheckEndsForGood(t *testing.T) {
+	full := errors.New("full")
+	all, turn := New(func() error { return full }), Turn{ends: time.Now().Add(-Length)}
+	first := all.Next(&turn)
+	full = nil
+	if err := all.Next(&turn); err == nil || err != first {
+		t.Errorf("%v, and then %v", first, err)
 	}
 }
