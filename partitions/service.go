@@ -373,6 +373,10 @@ func (s *Service) handleRead(ctx context.Context, from object.NodeID, req []byte
 	if err != nil {
 		return nil, err
 	}
+	q.Received = int64(len(req))
+	for i := range q.Context.Params {
+		q.Received += q.Context.Params[i].MemoryBytes()
+	}
 	var chunk *command.Chunk
 	if q.View.Pin != (command.Pin{}) {
 		chunk, err = s.readPinned(ctx, p, q)

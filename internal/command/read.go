@@ -35,6 +35,8 @@ type Read struct {
 	// CheckIndexes asks, in place of objects, for what does not agree between all objects of the table that the
 	// partition holds and the entries of its local indexes: a Mismatch in each row, and Limit of them at most.
 	CheckIndexes bool
+	// Received is the memory that the read takes where it has come from another node, whose client counts it only there. It is not sent.
+	Received int64
 }
 
 // Mismatch is an object without the entry that it should have in a local index, or an entry without an object that

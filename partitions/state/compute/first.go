@@ -3,7 +3,6 @@ package compute
 import (
 	"cmp"
 	"container/heap"
-	"sort"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -80,7 +79,7 @@ func (f *firstRows) compareKey(a, b datum.Datum, o command.Order) int {
 		}
 		return 1
 	}
-	c := datum.CompareLong(a, b, f.env)
+	c := f.env.Compare(a, b)
 	if o.Descending {
 		return -c
 	}
@@ -149,14 +148,9 @@ func (f *firstRows) insert(values []datum.Datum, row []byte) (err error) {
 	return nil
 }
 
-// sorted returns the rows in order.
-func (f *firstRows) sorted() [][]byte {
-	sort.SliceStable(f.rows, func(i, j int) bool { return f.compare(f.rows[i].keys, f.rows[j].keys) < 0 })
-	rows := make([][]byte, len(f.rows))
-	for i := range f.rows {
-		rows[i] = f.rows[i].row
-	}
-	return rows
+// sort puts the rows in order.
+func (f *firstRows) sort() error {
+	return datum.Sort(f.env, f.rows, func(a, b sortedRow) int { return f.compare(a.keys, b.keys) })
 }
 
 // SortsFirst reports whether most rows are let go by what the order means of them, so that the rest need not
@@ -202,7 +196,7 @@ func (g *Gatherer) addToFirst() error {
 		return err
 	}
 	values := g.worker.Values
-	if f.distinct == nil || exact(values) {
+	if f.distinct == nil || exact(values) && len(row) <= maxKey {
 		if f.wants(values) {
 			if err := g.worker.Env.Copies(3, int64(len(row))); err != nil { // the row, its keys, and that it is there
 				return err

@@ -141,9 +141,17 @@ func (g *Gatherer) Held() int64 {
 	return int64(n)
 }
 
+// maxKey bounds the rows, and keys of groups, that are looked up in a map, which cannot be interrupted. Longer ones are taken to
+// differ: the reader compares them.
+const maxKey = 1 << 20
+
 // known reports whether an equal row was sent. Where it cannot tell, the limit
 // does not hold any more: the reader applies its own.
 func (g *Gatherer) known(values []datum.Datum, row []byte) bool {
+	if len(row) > maxKey {
+		g.limit = -1
+		return false
+	}
 	if _, known := g.seen[string(row)]; known {
 		return true
 	}
@@ -179,8 +187,11 @@ func (g *Gatherer) Finish() (err error) {
 		err = g.sendGroups()
 		g.groups = nil
 	case g.first != nil:
-		for _, row := range g.first.sorted() {
-			g.Send(row)
+		if err := g.first.sort(); err != nil {
+			return err
+		}
+		for i := range g.first.rows {
+			g.Send(g.first.rows[i].row)
 		}
 		g.first = nil
 	}

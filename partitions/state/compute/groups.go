@@ -78,7 +78,10 @@ func (g *groups) find(w *Worker) (*group, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := g.byKey[string(key)]
+	var n *group
+	if len(key) <= maxKey {
+		n = g.byKey[string(key)]
+	}
 	if n == nil {
 		if err := w.Env.Copies(2, bytes); err != nil { // the values, and their place in byKey
 			return nil, err
@@ -89,8 +92,9 @@ func (g *groups) find(w *Worker) (*group, error) {
 				return nil, err
 			}
 		}
-		n = g.add(own, len(key))
-		g.byKey[string(key)] = n
+		if n = g.add(own, len(key)); len(key) <= maxKey {
+			g.byKey[string(key)] = n
+		}
 	}
 	return n, nil
 }
@@ -142,6 +146,9 @@ func (g *Gatherer) Count(n int64) error {
 func (g *Gatherer) sendGroups() error {
 	w := g.worker
 	for _, n := range g.groups.inOrder {
+		if err := w.Env.Spend(RowWork * int64(1+len(n.states))); err != nil {
+			return err
+		}
 		w.Values = append(w.Values[:0], n.key...)
 		for _, s := range n.states {
 			w.Values = s.AppendPartial(w.Values)

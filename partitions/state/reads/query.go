@@ -195,8 +195,8 @@ func (q *Query) Close() {
 }
 
 // Held is about what the read keeps in memory until its next chunk: rows that had no room,
-// and what it has gathered. Its place in the state costs next to nothing.
-func (q *Query) Held() int64 { return q.gather.Held() + int64(len(q.tail.left)) }
+// what it has gathered, and the request of another node. Its place in the state costs next to nothing.
+func (q *Query) Held() int64 { return q.gather.Held() + int64(len(q.tail.left)) + q.read.Received }
 
 // Done reports whether the last chunk was given.
 func (q *Query) Done() bool { return q.done }
@@ -251,7 +251,7 @@ func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
 	q.scanned = 0
 	q.worker.Env.Interrupt = ctx
 	if q.gather.Wants() {
-		if err := cmp.Or(q.visit(), ctx.Err()); err != nil { // a comparison that was ended has no error of its own
+		if err := cmp.Or(q.visit(), ctx.Err(), q.worker.Env.Spend(1)); err != nil { // a comparison that was ended has no error of its own
 			return err
 		}
 	}
