@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -48,6 +49,7 @@ func (e *Events) Add(ctx context.Context, event Event) error {
 	if err := e.Memory.Add(ctx, int64(size)); err != nil {
 		return err
 	}
+	event.Channel, event.Payload = strings.Clone(event.Channel), strings.Clone(event.Payload) // they outlive the message
 	e.list, e.bytes = append(e.list, event), e.bytes+size
 	return nil
 }

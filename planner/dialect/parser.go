@@ -315,5 +315,5 @@ func (p *parser) between(from int) string {
 	if from >= p.i {
 		return ""
 	}
-	return p.src[p.toks[from].start:p.toks[p.i-1].end]
+	return part(p.src, int(p.toks[from].start), int(p.toks[p.i-1].end))
 }

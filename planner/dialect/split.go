@@ -104,6 +104,9 @@ func scanAll(ctx context.Context, text string) ([]token, error) {
 		if len(toks) >= MaxTokens {
 			return nil, errTooLong("words", MaxTokens)
 		}
+		if len(text) > maxShared && len(t.text) < maxCopied && (t.kind == kindIdent || t.kind == kindString && len(toks) > 0 && !toks[0].word("insert")) {
+			t.text = strings.Clone(t.text) // names and what is defined outlive the statement; rows are encoded
+		}
 		if t.kind == kindSymbol && len(t.text) == 1 {
 			switch t.text[0] {
 			case '(', '[':
@@ -144,9 +147,14 @@ func add[T any](list []T, x T) []T {
 	return append(list, x)
 }
 
+const (
+	maxShared = 4 << 10 // bytes of a query that a part of it may keep in memory
+	maxCopied = 1 << 20 // a token of more bytes is not copied
+)
+
 // part is a part of a query. A small one does not keep a large query in memory: statements outlive their messages.
 func part(query string, start, end int) string {
-	if p := query[start:end]; len(query)-len(p) < 4<<10 {
+	if p := query[start:end]; len(query)-len(p) < maxShared {
 		return p
 	}
 	return strings.Clone(query[start:end])

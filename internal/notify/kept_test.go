@@ -1,0 +1,19 @@
+package notify
+
+import (
+	"strings"
+	"testing"
+	"unsafe"
+)
+
+// An event does not keep the statement in memory that its texts are parts of.
+func TestEventsOwnTheirTexts(t *testing.T) {
+	var events Events
+	text := strings.Repeat("x", 1000)
+	if err := events.Add(t.Context(), Event{Channel: text[:1], Payload: text[:2]}); err != nil {
+		t.Fatal(err)
+	}
+	if e := events.Take()[0]; unsafe.StringData(e.Channel) == unsafe.StringData(text) || unsafe.StringData(e.Payload) == unsafe.StringData(text) {
+		t.Error("the memory is shared")
+	}
+}
