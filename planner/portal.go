@@ -32,7 +32,7 @@ type portal struct {
 	hold      bool    // it is to outlive its transaction
 	ofSession bool    // it has: no transaction ends it
 
-	held memory.Hold // for the values of parameters
+	held memory.Hold // for its name, the values of parameters, and rows that are kept
 }
 
 // Bind makes a portal.
@@ -73,7 +73,7 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 		return err
 	}
 	p.about = session.Portal{Columns: st.about.Columns, Formats: append(p.about.Formats[:0], formats...)}
-	size := int64(0)
+	size := int64(len(name) + 2*len(formats))
 	for i := range params {
 		size += params[i].MemoryBytes()
 	}

@@ -49,7 +49,7 @@ func (s *Session) record(r *running, tag string, err error) {
 	}
 	size := len(r.st.text)
 	for _, p := range r.params {
-		size += 32 + int(p.LeastBytes())
+		size += int(max(32+p.LeastBytes(), p.MemoryBytes()/4)) // an array takes far more than its text
 	}
 	if r.count > maxStepRows || r.input != nil { // the rows that COPY has read are not kept
 		s.fix()

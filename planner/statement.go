@@ -240,7 +240,7 @@ func (s *Session) use(ctx context.Context, st *statement, source string) error {
 		st.whole = strings.Clone(source)
 	}
 	st.planWeight = planWeight(st.plan)
-	st.weight += st.planWeight
+	st.weight += st.planWeight + int64(len(st.name)+typeBytes*(len(st.declared)+len(st.about.Params)))
 	for i := range st.literals {
 		st.weight += st.literals[i].MemoryBytes()
 	}
@@ -250,6 +250,9 @@ func (s *Session) use(ctx context.Context, st *statement, source string) error {
 	}
 	return err
 }
+
+// typeBytes is the size of a datum.Type.
+const typeBytes = 8
 
 func planWeight(p *plan.Plan) int64 {
 	if p == nil {

@@ -134,7 +134,9 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 			return c.aside(env, a)
 		}
 		v, err := c.f1(a)
-		env.untilLook -= weight(&v)
+		if env.untilLook -= weight(&v); err == nil && env.mayShare(&v) {
+			return env.detach(v, a)
+		}
 		return v, err
 	case opFn3:
 		return c.eval3(env)
@@ -165,7 +167,9 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 			return c.aside(env, *a, *b)
 		}
 		v, err = c.f2(*a, *b)
-		env.untilLook -= weight(&v)
+		if env.untilLook -= weight(&v); err == nil && env.mayShare(&v) {
+			return env.detach(v, *a, *b)
+		}
 		return v, err
 	case op >= opIntEq && op <= opIntGe:
 		return datum.NewBool(compareInt(op, a.Int(), b.Int())), nil
@@ -236,7 +240,9 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	result, err := c.f3(v[0], v[1], v[2])
-	env.untilLook -= weight(&result)
+	if env.untilLook -= weight(&result); err == nil && env.mayShare(&result) {
+		return env.detach(result, v[:]...)
+	}
 	return result, err
 }
 
@@ -258,7 +264,9 @@ func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 	var v datum.Datum
 	var err error
 	if !null || !c.strict {
-		v, err = c.many(env, args)
+		if v, err = c.many(env, args); err == nil && env.mayShare(&v) {
+			v, err = env.detach(v, args...)
+		}
 	}
 	clear(args)
 	env.stack = env.stack[:base]

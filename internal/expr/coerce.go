@@ -148,6 +148,9 @@ func (e *Cast) Eval(env *Env) (datum.Datum, error) {
 	if err == nil {
 		err = env.Spend(callWork + weight(&v) + weight(&out))
 	}
+	if err == nil && env.mayShare(&out) {
+		return env.detach(out, v)
+	}
 	return out, err
 }
 

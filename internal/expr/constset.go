@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/datum"
 )
@@ -84,8 +85,9 @@ func (s *constSet) sorted(env *Env) (*valueSet, error) {
 
 // arraySet is the set of an array that values were compared with.
 type arraySet struct {
-	array *datum.Array
-	set   *valueSet // nil: it was met once
+	at    uintptr      // the array's address. By itself it is a hint, which keeps no array of an earlier row in memory.
+	array *datum.Array // nil: it was met once
+	set   *valueSet
 }
 
 // keptSets is how many arrays an Env remembers.
@@ -98,12 +100,13 @@ func (e *Env) setOf(a *datum.Array) (*valueSet, error) {
 	if len(a.Elems) < setThreshold || e.limited {
 		return nil, nil
 	}
-	i := slices.IndexFunc(e.sets, func(s arraySet) bool { return s.array == a })
+	at := uintptr(unsafe.Pointer(a))
+	i := slices.IndexFunc(e.sets, func(s arraySet) bool { return s.at == at })
 	if i < 0 {
 		if len(e.sets) == keptSets {
 			e.sets = append(e.sets[:0], e.sets[1:]...)
 		}
-		e.sets = append(e.sets, arraySet{array: a})
+		e.sets = append(e.sets, arraySet{at: at})
 		return nil, nil
 	}
 	// It counts for each row that it is used for, since what a row takes is given back behind it.
@@ -113,6 +116,7 @@ func (e *Env) setOf(a *datum.Array) (*valueSet, error) {
 	s := &e.sets[i]
 	var err error
 	if s.set == nil {
+		s.array = a
 		s.set, err = newValueSet(e, len(a.Elems), func(i int) datum.Datum { return a.Elems[i] })
 	}
 	return s.set, err

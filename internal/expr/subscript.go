@@ -173,6 +173,9 @@ func (e *Subscript) Eval(env *Env) (datum.Datum, error) {
 	if !inside {
 		return datum.Datum{}, nil
 	}
+	if env.mayShare(&v.Elems[at]) {
+		return env.Clone(v.Elems[at])
+	}
 	return v.Elems[at], nil
 }
 
@@ -195,7 +198,11 @@ func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	elem, _ := e.Type().Elem()
-	return slice(env, a, elem, bounds)
+	v, err := slice(env, a, elem, bounds)
+	if err == nil && env.mayShare(&v) {
+		return env.detach(v, a)
+	}
+	return v, err
 }
 
 // slice cuts the part between bounds, a lower and an upper one for each of the first

@@ -217,6 +217,9 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 			}
 		}
 		v, err := e.Eval(env)
+		if err == nil && v.MemoryBytes() <= foldWork { // it may be part of a value that is not counted
+			v, err = env.Clone(v)
+		}
 		if err != nil {
 			return e, env.interrupted()
 		}

@@ -230,6 +230,9 @@ func (e *Execution) hidden() error {
 		all[before+i] = v
 	}
 	e.env.Params = all
+	if made := e.settings.Values; made != nil {
+		e.held.TakeOver(made) // they are kept as long as the execution
+	}
 	return nil
 }
 
@@ -419,7 +422,7 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		ctx = context.Background() // its client would hear that it was cancelled
 	}
 	e.env.Interrupt = ctx
-	row, ok, err := e.rows.Next(ctx)
+	row, ok, err := e.run.Next(ctx, e.rows)
 	if err == nil {
 		err = e.env.Spend(1) // a comparison or a hash that was ended has no error of its own
 	}

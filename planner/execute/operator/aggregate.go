@@ -113,7 +113,7 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 		}
 	}
 	r.input.Close()
-	r.heads = nil
+	r.heads, r.buf, r.key = nil, nil, nil // the values of the last row are not counted any more
 	if r.inputs != nil {
 		return true, r.mergeInputs(ctx)
 	}

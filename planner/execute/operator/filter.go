@@ -19,28 +19,32 @@ func workOf(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.Sl
 
 // valuesRows evaluates rows of expressions.
 type valuesRows struct {
-	env    *expr.Env
-	values *memory.Hold
+	run    *Runtime
+	values rowValues
 	rows   [][]expr.Expr
 	row    []datum.Datum
 }
 
 func (r *valuesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if len(r.rows) == 0 {
+	if r.values.release(); len(r.rows) == 0 {
 		return nil, false, nil
 	}
 	if len(r.rows)%256 == 0 && ctx.Err() != nil {
 		return nil, false, context.Cause(ctx)
 	}
-	r.values.Release()
-	r.env.Row = nil
+	r.run.Values.Release()
+	r.run.Env.Row = nil
 	var err error
-	r.row, err = evalRow(r.env, r.rows[0], r.row)
+	r.row, err = evalRow(r.run.Env, r.rows[0], r.row)
+	r.values.keep()
 	r.rows = r.rows[1:]
 	return r.row, err == nil, err
 }
 
-func (r *valuesRows) Close() { r.rows = nil }
+func (r *valuesRows) Close() {
+	r.rows, r.row = nil, nil
+	r.values.release()
+}
 
 // evalRow evaluates expressions into the room of the last row.
 func evalRow(env *expr.Env, exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
@@ -96,8 +100,8 @@ func Alive(ctx context.Context) error {
 
 // projectRows computes new rows.
 type projectRows struct {
-	env    *expr.Env
-	values *memory.Hold
+	run    *Runtime
+	values rowValues
 	input  Rows
 	exprs  []expr.Expr
 	room   room
@@ -113,23 +117,26 @@ func (r *Runtime) openProject(s *plan.Project) (Rows, error) {
 		input.Close()
 		return nil, err
 	}
-	return &projectRows{env: r.Env, values: r.Values, input: input, exprs: s.Exprs, room: out}, nil
+	return &projectRows{run: r, values: rowValues{run: r}, input: input, exprs: s.Exprs, room: out}, nil
 }
 
 func (r *projectRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	r.values.Release()
+	r.values.release()
+	r.run.Values.Release()
 	row, ok, err := r.input.Next(ctx)
 	if !ok {
 		return nil, false, err
 	}
-	r.env.Row = row
-	row, err = evalRow(r.env, r.exprs, r.room.row)
+	r.run.Env.Row = row
+	row, err = evalRow(r.run.Env, r.exprs, r.room.row)
+	r.values.keep()
 	return row, err == nil, err
 }
 
 func (r *projectRows) Close() {
 	r.input.Close()
 	r.room.memory.Release()
+	r.values.release()
 }
 
 // Cut passes the first columns of each row.

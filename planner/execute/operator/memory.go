@@ -75,6 +75,29 @@ func (m *Memory) Release() {
 	m.used = 0
 }
 
+// rowValues counts what expressions have made for the row that an operator has given out, until it makes the next one. Meanwhile
+// other operators go on, or other statements where it is a cursor's.
+type rowValues struct {
+	run   *Runtime
+	bytes int64 // of the execution's
+}
+
+// keep takes over what was made since Runtime.Values was released.
+func (v *rowValues) keep() {
+	if made := v.run.Values; made != nil && made.Bytes() > 0 {
+		v.bytes += made.Bytes()
+		v.run.Held.TakeOver(made)
+	}
+}
+
+// release gives that back.
+func (v *rowValues) release() {
+	if v.bytes > 0 {
+		_ = v.run.Held.Add(context.Background(), -v.bytes) // what is given back is not refused
+		v.bytes = 0
+	}
+}
+
 // room is the row that an operator gives out. It is held while the operator is open: a short statement
 // can have a thousand of them, each with a thousand columns.
 type room struct {

@@ -31,6 +31,7 @@ type Runtime struct {
 	// Plan has the subqueries, and what several stages share.
 	Plan *plan.Plan
 
+	given      rowValues // of the row that Next has given out
 	subqueries []subquery
 	filters    map[*expr.Param]datum.Datum // of the joins that are open
 	shared     []*shared
@@ -79,11 +80,11 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	case *plan.Scan, *plan.Virtual, *plan.PlacementHistory, *plan.CopyInput, *plan.Changed, *plan.Colocated, *plan.LockRows:
 		return r.openSource(s)
 	case *plan.Values:
-		return &valuesRows{env: r.Env, values: r.Values, rows: s.Rows}, nil
+		return &valuesRows{run: r, values: rowValues{run: r}, rows: s.Rows}, nil
 	case *plan.Series:
-		return &seriesRows{env: r.Env, series: s}, nil
+		return &seriesRows{env: r.Env, args: rowValues{run: r}, series: s}, nil
 	case *plan.RowsFrom:
-		return &rowsFromRows{env: r.Env, plan: s}, nil
+		return &rowsFromRows{env: r.Env, args: rowValues{run: r}, plan: s}, nil
 	case *plan.Filter:
 		input, err := r.Open(s.Input)
 		if selective, ok := input.(Selective); ok {
@@ -138,6 +139,18 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		return &workingRows{run: r, rows: r.working[s.Number]}, nil
 	}
 	return nil, internalError("cannot execute stage %T", s)
+}
+
+// Next is that of the stream that the execution gives out. What was made for a row counts until the next, which a cursor may ask
+// for much later.
+func (r *Runtime) Next(ctx context.Context, rows Rows) ([]datum.Datum, bool, error) {
+	r.given.run = r
+	r.given.release()
+	row, ok, err := rows.Next(ctx)
+	if ok {
+		r.given.keep()
+	}
+	return row, ok, err
 }
 
 // Measured is a stream that can tell what it has taken, for EXPLAIN ANALYZE.

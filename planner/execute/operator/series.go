@@ -14,6 +14,7 @@ import (
 // seriesRows is the stream of a set-returning function.
 type seriesRows struct {
 	env    *expr.Env
+	args   rowValues
 	series *plan.Series
 	step   func() (datum.Datum, bool, error)
 	row    [1]datum.Datum
@@ -27,6 +28,7 @@ func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		r.step = step
+		r.args.keep()
 	}
 	if err := Alive(ctx); err != nil {
 		return nil, false, err
@@ -36,11 +38,12 @@ func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row[:], ok, err
 }
 
-func (r *seriesRows) Close() {}
+func (r *seriesRows) Close() { r.args.release() }
 
 // rowsFromRows is the stream of several set-returning functions side by side.
 type rowsFromRows struct {
 	env   *expr.Env
+	args  rowValues
 	plan  *plan.RowsFrom
 	steps []stepper // nil where one has ended
 	row   []datum.Datum
@@ -57,6 +60,7 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 				return nil, false, err
 			}
 		}
+		r.args.keep()
 	}
 	if err := Alive(ctx); err != nil {
 		return nil, false, err
@@ -82,7 +86,7 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, more, nil
 }
 
-func (r *rowsFromRows) Close() {}
+func (r *rowsFromRows) Close() { r.args.release() }
 
 type stepper = func() (datum.Datum, bool, error)
 
@@ -102,7 +106,7 @@ func openSeries(env *expr.Env, s *plan.Series) (stepper, error) {
 		}
 	}
 	if s.Kind == plan.Unnest && len(args) == 1 && args[0].Array() != nil {
-		return elements(args[0].Array().Elems), nil
+		return unnest(env, args[0]), nil
 	}
 	if s.Kind != plan.GenerateSeries || len(args) < 2 {
 		return nil, internalError("a series of kind %d with %d arguments", s.Kind, len(args))
@@ -136,6 +140,18 @@ func elements(elems []datum.Datum) stepper {
 		v := elems[0]
 		elems = elems[1:]
 		return v, true, nil
+	}
+}
+
+// unnest gives out copies of elements that are small parts of an array: they may share the memory of all others.
+func unnest(env *expr.Env, array datum.Datum) stepper {
+	next, half := elements(array.Array().Elems), array.MemoryBytes()/2
+	return func() (datum.Datum, bool, error) {
+		v, ok, err := next()
+		if size := v.MemoryBytes(); size > datum.SlotBytes && size < half {
+			v, err = env.Clone(v)
+		}
+		return v, ok && err == nil, err
 	}
 }
 
@@ -189,14 +205,13 @@ func numerics(at, end, step datum.Datum) (stepper, error) {
 
 // timestamps adds an interval again and again, with the + operator of
 // expressions.
-func timestamps(outer *expr.Env, s *plan.Series, args []datum.Datum) (stepper, error) {
+func timestamps(env *expr.Env, s *plan.Series, args []datum.Datum) (stepper, error) {
 	step := args[2].Interval()
 	// PostgreSQL compares an interval by its span: 30 days to a month.
 	span := float64(step.Months)*30*86400e6 + float64(step.Days)*86400e6 + float64(step.Micros)
 	if span == 0 {
 		return nil, errStepZero()
 	}
-	env := &expr.Env{Format: outer.Format, Interrupt: outer.Interrupt, Reserve: outer.Reserve, Turns: outer.Turns}
 	sum, err := expr.NewOperator("+", expr.NewColumn(0, s.Type, "at"), expr.NewColumn(1, datum.Interval, "step"))
 	if err != nil {
 		return nil, err
