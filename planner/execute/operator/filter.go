@@ -35,8 +35,7 @@ func (r *valuesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	r.run.Values.Release()
 	r.run.Env.Row = nil
 	var err error
-	r.row, err = evalRow(r.run.Env, r.rows[0], r.row)
-	r.values.keep()
+	r.row, err = r.values.eval(ctx, r.rows[0], r.row)
 	r.rows = r.rows[1:]
 	return r.row, err == nil, err
 }
@@ -128,8 +127,7 @@ func (r *projectRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, err
 	}
 	r.run.Env.Row = row
-	row, err = evalRow(r.run.Env, r.exprs, r.room.row)
-	r.values.keep()
+	row, err = r.values.eval(ctx, r.exprs, r.room.row)
 	return row, err == nil, err
 }
 

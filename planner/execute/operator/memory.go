@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -90,7 +91,30 @@ func (v *rowValues) keep() {
 	}
 }
 
-// release gives that back.
+// eval is evalRow that keeps the values. Expressions ask for no memory for small ones, of which a row may have many.
+func (v *rowValues) eval(ctx context.Context, exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
+	row, err := evalRow(v.run.Env, exprs, room)
+	if err != nil {
+		return row, err
+	}
+	small := int64(0)
+	for i, x := range exprs {
+		switch x.(type) {
+		case *expr.Column, *expr.Param, *expr.Const:
+		default:
+			if size := row[i].MemoryBytes(); size <= smallValue+datum.SlotBytes {
+				small += size
+			}
+		}
+	}
+	if small > smallValue {
+		err = v.run.Values.Add(ctx, small)
+	}
+	v.keep()
+	return row, err
+}
+
+// release gives back what is kept.
 func (v *rowValues) release() {
 	if v.bytes > 0 {
 		_ = v.run.Held.Add(context.Background(), -v.bytes) // what is given back is not refused
