@@ -40,6 +40,8 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 		"CURSOR 1 FROM ROWS, unnest(ARRAY[LONG, 'a'], ARRAY[1])",
 		"CURSOR g FROM ROWS WHERE g::text <> repeat(current_user, 100000)",
 		"CURSOR " + numbered(9, "repeat(g::text, 60000 + @)", ", ") + " FROM ROWS",
+		"CURSOR ARRAY[" + numbered(9, "repeat(g::text, 60000 + @)", ", ") + "] FROM ROWS",
+		"CURSOR ROW(" + numbered(9, "repeat(g::text, 60000 + @)", ", ") + ") FROM ROWS",
 		"CURSOR count(LONG) FROM ROWS GROUP BY g",
 		"CURSOR g FROM ROWS WHERE g = ANY (array_fill(g, ARRAY[10000]))",
 		"CURSOR g FROM ROWS WHERE g = ANY (array_fill(g, ARRAY[10000])); MOVE 1 c#",

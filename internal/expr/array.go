@@ -327,6 +327,9 @@ func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
 			return datum.Datum{}, err
 		}
 	}
+	if err := env.ReserveSmall(e.Elems, list); err != nil {
+		return datum.Datum{}, err
+	}
 	return env.array(e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())
 }
 

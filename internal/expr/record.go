@@ -67,6 +67,9 @@ func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
 	if err := env.Spend(callWork + 16*int64(len(fields))); err != nil {
 		return datum.Datum{}, err
 	}
+	if err := env.ReserveSmall(e.Fields, fields); err != nil {
+		return datum.Datum{}, err
+	}
 	return datum.NewRecord(e.Row, fields)
 }
 

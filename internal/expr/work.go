@@ -99,6 +99,21 @@ func (e *Env) reserve(bytes int64) error {
 	return e.Reserve(bytes)
 }
 
+// ReserveSmall asks for the memory of the values of a list that were too small to be asked for one by one.
+func (e *Env) ReserveSmall(list []Expr, values []datum.Datum) error {
+	sum := int64(0)
+	for i, x := range list {
+		switch x.(type) {
+		case *Column, *Param, *Const:
+		default:
+			if size := values[i].MemoryBytes(); size <= smallValue+datum.SlotBytes {
+				sum += size
+			}
+		}
+	}
+	return e.reserve(sum)
+}
+
 // Copies is called before so many copies are made of values of so many bytes. It spends the work, and asks for the memory.
 func (e *Env) Copies(n, bytes int64) error {
 	if bytes <= smallValue {

@@ -35,7 +35,7 @@ func (r *valuesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	r.run.Values.Release()
 	r.run.Env.Row = nil
 	var err error
-	r.row, err = r.values.eval(ctx, r.rows[0], r.row)
+	r.row, err = r.values.eval(r.rows[0], r.row)
 	r.rows = r.rows[1:]
 	return r.row, err == nil, err
 }
@@ -127,7 +127,7 @@ func (r *projectRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, err
 	}
 	r.run.Env.Row = row
-	row, err = r.values.eval(ctx, r.exprs, r.room.row)
+	row, err = r.values.eval(r.exprs, r.room.row)
 	return row, err == nil, err
 }
 

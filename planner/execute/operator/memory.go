@@ -91,24 +91,11 @@ func (v *rowValues) keep() {
 	}
 }
 
-// eval is evalRow that keeps the values. Expressions ask for no memory for small ones, of which a row may have many.
-func (v *rowValues) eval(ctx context.Context, exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
+// eval is evalRow that keeps the values.
+func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
 	row, err := evalRow(v.run.Env, exprs, room)
-	if err != nil {
-		return row, err
-	}
-	small := int64(0)
-	for i, x := range exprs {
-		switch x.(type) {
-		case *expr.Column, *expr.Param, *expr.Const:
-		default:
-			if size := row[i].MemoryBytes(); size <= smallValue+datum.SlotBytes {
-				small += size
-			}
-		}
-	}
-	if small > smallValue {
-		err = v.run.Values.Add(ctx, small)
+	if err == nil {
+		err = v.run.Env.ReserveSmall(exprs, row)
 	}
 	v.keep()
 	return row, err
