@@ -285,7 +285,12 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	m := &plan.Move{Table: t}
 	var where expr.Expr
 	if s.Where != nil {
-		if where, err = b.moveCondition(s.Where, sc); err != nil {
+		nodes := b.optimizer.Expressions()
+		if where, err = b.moveCondition(s.Where, sc); err == nil && asksPerRow(where) {
+			b.optimizer.Forget(nodes)
+			where, err = b.moveCondition(keyInQuery(s, t), sc)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -309,6 +314,16 @@ func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
 		return x, nil
 	}
 	return b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc})
+}
+
+// keyInQuery is the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)": a query finds the rows, where
+// partitions cannot judge them.
+func keyInQuery(s *ast.Move, t *catalog.Table) ast.Expr {
+	key := &ast.ColumnRef{Parts: []string{"ctid"}}
+	if len(t.PrimaryKey) == 1 {
+		key.Parts[0] = t.Columns[t.PrimaryKey[0]].Name
+	}
+	return &ast.In{X: key, Query: &ast.Select{Items: []ast.SelectItem{{Expr: key}}, From: []ast.TableExpr{&s.Table}, Where: s.Where}}
 }
 
 // destination binds where a MOVE moves to, and what it has to know of each object for that.
