@@ -43,7 +43,7 @@ cluster-%:
 # Random queries beside PostgreSQL, and in all ways against ssmr itself: many more than "test" sends. SEED=0 takes a new seed.
 SEED ?= 2
 queries:
-	$(GO) test -count=1 -timeout 15m ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 600
+	$(GO) test -count=1 -timeout 15m ./tests/beside -run TestRandomQueries -v -seed $(SEED) -queries 4000 -agreeing 200
 
 # Bugs that are planted are found by the simulation; tests/fault plants them in processes,
 # and one that the simulation has no part of (stale-read).

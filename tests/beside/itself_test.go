@@ -65,20 +65,21 @@ func TestRandomQueriesAgree(t *testing.T) {
 	}
 }
 
-// agree sends a query with each method of joins, each to one of the sites, and counts what the plans have in them.
+// agree sends a query with each method of joins, to all sites, and counts what the plans have in them.
 func agree(t *testing.T, sites []*site, g *generator, r *rand.Rand, planned map[string]int) {
 	q := g.statement()
 	plain := func() string { return sites[0].rows(t, 0, "", q.String()) }
 	want := plain()
 	for method := range joinMethods {
-		for _, begin := range []string{"", []string{"BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL READ COMMITTED"}[r.IntN(3)]} {
-			s := sites[r.IntN(len(sites))]
-			other := func() string { return s.rows(t, method, begin, q.String()) }
-			if got := other(); got != want {
-				shrink(q, func() bool { return other() != plain() })
-				t.Errorf("%s;\n%s;\n  with %d partitions, joins by %s, behind %q: %s\n  with one: %s\n  at first: %s\n  and: %s",
-					strings.Join(g.schema, ";\n"), q, s.partitions, joinMethods[method].name, begin, other(), plain(), got, want)
-				return
+		for _, s := range sites {
+			for _, begin := range []string{"", []string{"BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL READ COMMITTED"}[r.IntN(3)]} {
+				other := func() string { return s.rows(t, method, begin, q.String()) }
+				if got := other(); got != want {
+					shrink(q, func() bool { return other() != plain() })
+					t.Errorf("%s;\n%s;\n  with %d partitions, joins by %s, behind %q: %s\n  with one: %s\n  at first: %s\n  and: %s",
+						strings.Join(g.schema, ";\n"), q, s.partitions, joinMethods[method].name, begin, other(), plain(), got, want)
+					return
+				}
 			}
 		}
 		plan := sites[0].rows(t, method, "", "EXPLAIN "+q.String())
