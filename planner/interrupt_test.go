@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"fmt"
 	"runtime/metrics"
 	"strings"
 	"sync/atomic"
@@ -222,5 +223,26 @@ func TestCancelAtEachLook(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+// refusing is a client for whose rows there is no memory.
+type refusing struct{ session.Sink }
+
+func (refusing) Row([]datum.Datum) error { return pgerror.New(pgerror.OutOfMemory, "out of memory") }
+
+// An error behind the effect of a write does not say that there was none.
+func TestErrorBehindEffect(t *testing.T) {
+	c := sessionWithTable(t)
+	for i, want := range []string{pgerror.StatementCompletionUnknown, pgerror.OutOfMemory} {
+		texts, _ := c.s.Split(t.Context(), fmt.Sprintf("INSERT INTO t VALUES (%d) RETURNING id", i))
+		_, err := c.s.Query(t.Context(), texts[0], 0, 1, refusing{c.r})
+		if e := pgerror.As(c.end(t.Context(), err)); e == nil || e.Code != want {
+			t.Errorf("%v, want %s", err, want)
+		}
+		c.do(t, "ROLLBACK; BEGIN")
+	}
+	if got := c.do(t, "SELECT 'rows: ' || count(*) FROM t"); !strings.Contains(got, "rows: 1") {
+		t.Error(got)
 	}
 }

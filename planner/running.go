@@ -304,6 +304,15 @@ func (r *running) stop() {
 
 // drain gives out rows until the end, or until there were limit of them.
 func (r *running) drain(ctx context.Context, limit int64, sink session.Sink) (session.Completion, error) {
+	done, err := r.giveOut(ctx, limit, sink)
+	if e := pgerror.As(err); e != nil && r.execution != nil && r.execution.TookEffect() {
+		err = pgerror.New(pgerror.StatementCompletionUnknown, "the rows of the statement could not be returned: %s", e.Message).
+			WithDetail("What it writes has taken effect.")
+	}
+	return done, err
+}
+
+func (r *running) giveOut(ctx context.Context, limit int64, sink session.Sink) (session.Completion, error) {
 	if r.plan != nil && r.plan.Copy != nil && !r.plan.Copy.From {
 		return r.copyOut(ctx)
 	}

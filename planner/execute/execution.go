@@ -418,7 +418,7 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if e.rows == nil || e.ended {
 		return nil, false, nil
 	}
-	if e.tookEffect() {
+	if e.TookEffect() {
 		ctx = context.Background() // its client would hear that it was cancelled
 	}
 	e.env.Interrupt = ctx
@@ -478,8 +478,8 @@ func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Ro
 	return e.run.Gather(ctx, rows)
 }
 
-// tookEffect reports whether the statement has written, and committed. All its rows are computed then.
-func (e *Execution) tookEffect() bool {
+// TookEffect reports whether the statement has written, and committed. All its rows are computed then.
+func (e *Execution) TookEffect() bool {
 	switch e.plan.Root.(type) {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return e.tx == nil
