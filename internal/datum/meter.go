@@ -64,7 +64,7 @@ type stopperMeter struct{ turns.Stopper }
 
 func (s stopperMeter) Spend(int64) error { return s.Err() }
 
-// CompareLong is Compare for values that may be long: arrays, rows, jsonb and citext, whose
+// CompareLong is Compare for values that may be long: texts, arrays, rows, jsonb and citext, whose
 // comparison goes through all that is in them.
 func CompareLong(a, b Datum, m Meter) int {
 	switch {
@@ -78,6 +78,14 @@ func CompareLong(a, b Datum, m Meter) int {
 		return compareArray(&a.x.arr, &b.x.arr, m)
 	case a.kind == KindRecord:
 		return compareRecord(a.x.arr.Elems, b.x.arr.Elems, m)
+	case a.kind == KindText || a.kind == KindBytes:
+		const piece = 16 * meterBytes
+		for len(a.s) > piece && len(b.s) > piece && a.s[:piece] == b.s[:piece] && !spent(m, piece/4) {
+			a.s, b.s = a.s[piece:], b.s[piece:]
+		}
+		if len(a.s) > piece && len(b.s) > piece { // they differ there, or the meter has refused
+			a.s, b.s = a.s[:piece], b.s[:piece]
+		}
 	}
 	return Compare(a, b)
 }

@@ -91,3 +91,17 @@ func TestWorkOnLongValues(t *testing.T) {
 		}
 	}
 }
+
+// Long texts are compared in pieces, with the same result.
+func TestCompareLongTexts(t *testing.T) {
+	const piece = 16 * meterBytes
+	x := strings.Repeat("x", 3*piece)
+	texts := []string{x, x + "a", x[:piece], x[:piece+1], x[:piece] + "a" + x, x[:2*piece-1] + "y" + x, "y" + x}
+	for _, a := range texts {
+		for _, b := range texts {
+			if got, want := CompareLong(NewText(a), NewText(b), &impatient{patience: math.MaxInt}), strings.Compare(a, b); got != want {
+				t.Errorf("texts of %d and %d bytes: %d, want %d", len(a), len(b), got, want)
+			}
+		}
+	}
+}

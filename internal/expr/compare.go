@@ -8,7 +8,10 @@ func (e *Env) Compare(a, b datum.Datum) int {
 	case datum.KindArray, datum.KindRecord, datum.KindJSONB, datum.KindCIText:
 		return datum.CompareLong(a, b, e)
 	case datum.KindText, datum.KindBytes:
-		_ = e.Spend(min(weight(&a), weight(&b)) / 4) // the next who asks will hear of it
+		n := min(weight(&a), weight(&b))
+		if _ = e.Spend(n / 4); n > smallValue { // the next who asks will hear of it
+			return datum.CompareLong(a, b, e)
+		}
 	}
 	return datum.Compare(a, b)
 }
@@ -20,7 +23,9 @@ func (e *Env) Equal(a, b datum.Datum) bool {
 		return a.Kind() == b.Kind() && datum.CompareLong(a, b, e) == 0
 	case datum.KindText, datum.KindBytes:
 		if n := weight(&a); n == weight(&b) {
-			_ = e.Spend(n / 4)
+			if _ = e.Spend(n / 4); n > smallValue {
+				return a.Kind() == b.Kind() && datum.CompareLong(a, b, e) == 0
+			}
 		}
 	}
 	return datum.Equal(a, b)

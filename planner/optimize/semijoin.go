@@ -32,6 +32,9 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 		q.Output = nil
 	}
 	// What it knows of the outer row has to be in conditions alone.
+	if err := j.planner.alive(); err != nil {
+		return nil, err
+	}
 	if len(e.Params) > 0 && !(canMerge(&q, false) && innerOnly(q.From)) {
 		return nil, nil
 	}
