@@ -2,7 +2,7 @@
 //
 // Most often that is what is stored. Where transactions or moves are under way, it is more: a State has the places of what
 // these have written as layers, and an object in one of them stands for the one that is stored, or for one that is not. Rows of
-// a large group that lives elsewhere are stored, and Hidden.
+// a large group that lives elsewhere, and of a load that is not committed, are stored, and Hidden.
 //
 //	s := objects.State{Store: objects.Store{Reader: snapshot}}
 //	r, found, err := s.Object(id)
