@@ -192,7 +192,8 @@ func TestOneValueInManyPlaces(t *testing.T) {
 	for _, c := range []struct{ sql, want string }{
 		{"PREPARE p (text) AS UPDATE wide SET " + strings.ReplaceAll(repeated("{set}", "", 100), "v", "$1") + " WHERE id = " + numbers +
 			"; EXECUTE p (repeat('x', 50000))", "53200"},
-		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, "53200"},
+		{"SELECT FROM keyed WHERE v = " + large + " AND n = " + numbers, ""}, // the keys are cut
+		{"SELECT FROM keyed WHERE v = " + large + " AND n = ANY (ARRAY(SELECT generate_series(1, 25000)))", "53200"},
 		{"BEGIN; INSERT INTO child SELECT " + large, "53200"},
 		{"COPY (SELECT NULL" + strings.Repeat(", NULL", times) + ") TO STDOUT (NULL '" + strings.Repeat("x", 2000000) + "')", "53200"},
 		{"BEGIN; DELETE FROM short RETURNING repeat(v, 4000000)", "53200"},
