@@ -464,7 +464,11 @@ func decodeCommand(b []byte) (logCommand, error) {
 }
 
 func decodeJSON[C logCommand](d *decoder, c C) (logCommand, error) {
-	if err := json.Unmarshal(d.b, c); err != nil {
+	err := json.Unmarshal(d.b, c)
+	if err == nil {
+		err = checkCommand(c)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: %v", errMalformed, err)
 	}
 	return c, nil

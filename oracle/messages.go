@@ -214,36 +214,71 @@ type schemaRequest struct {
 
 // command returns the log command of the request.
 func (m *schemaRequest) command() (logCommand, error) {
+	c := m.unchecked()
+	return c, checkCommand(c)
+}
+
+func (m *schemaRequest) unchecked() logCommand {
 	switch {
 	case m.Create != nil:
-		return &createTable{Request: m.Request, Spec: *m.Create}, checkTable(m.Create.Table)
+		return &createTable{Request: m.Request, Spec: *m.Create}
 	case m.Alter != nil:
-		return &alterTable{Request: m.Request, Change: *m.Alter}, checkTable(m.Alter.Table)
+		return &alterTable{Request: m.Request, Change: *m.Alter}
 	case m.Drop != nil:
-		return &dropTables{Request: m.Request, Drop: *m.Drop},
-			cmp.Or(checkEntries(&catalog.EntryChange{Set: m.Drop.Entries}), checkRoles(&catalog.RoleChange{Set: m.Drop.Roles}))
+		return &dropTables{Request: m.Request, Drop: *m.Drop}
 	case m.Truncate != nil:
-		return &truncate{Request: m.Request, Truncate: *m.Truncate}, nil
+		return &truncate{Request: m.Request, Truncate: *m.Truncate}
 	case m.Policy != nil:
-		return &changePolicy{Request: m.Request, Change: *m.Policy}, checkPolicy(m.Policy)
+		return &changePolicy{Request: m.Request, Change: *m.Policy}
 	case m.Partition != nil:
-		return &changePartition{Request: m.Request, Change: *m.Partition}, checkLimits(&m.Partition.Limits)
+		return &changePartition{Request: m.Request, Change: *m.Partition}
 	case m.Sequence != nil:
-		return &restartSequence{Request: m.Request, Restart: *m.Sequence, Holder: m.Holder}, nil
+		return &restartSequence{Request: m.Request, Restart: *m.Sequence, Holder: m.Holder}
 	case m.Roles != nil:
-		return &changeRoles{Request: m.Request, Change: *m.Roles}, checkRoles(m.Roles)
+		return &changeRoles{Request: m.Request, Change: *m.Roles}
 	case m.Entries != nil:
-		return &changeEntries{Request: m.Request, Change: *m.Entries}, checkEntries(m.Entries)
+		return &changeEntries{Request: m.Request, Change: *m.Entries}
 	case m.Schema != nil:
-		return &changeSchema{Request: m.Request, Change: *m.Schema}, checkSchema(m.Schema)
+		return &changeSchema{Request: m.Request, Change: *m.Schema}
 	case m.Definitions != nil:
-		return &changeDefinitions{Request: m.Request, Change: *m.Definitions}, checkDefinitions(m.Definitions)
+		return &changeDefinitions{Request: m.Request, Change: *m.Definitions}
 	case m.Claim != nil:
-		return &claimDraft{Request: m.Request, Claim: *m.Claim}, checkClaim(m.Claim)
+		return &claimDraft{Request: m.Request, Claim: *m.Claim}
 	case m.Prepare != nil:
-		return &prepareDraft{Request: m.Request, Preparation: *m.Prepare}, checkPreparation(m.Prepare)
+		return &prepareDraft{Request: m.Request, Preparation: *m.Prepare}
 	}
-	return nil, errMalformed
+	return nil
+}
+
+// checkCommand refuses a schema change that the state machine could not work with: before it is proposed, and when it is read from the log.
+func checkCommand(c logCommand) error {
+	switch c := c.(type) {
+	case nil:
+		return errMalformed
+	case *createTable:
+		return checkTable(c.Spec.Table)
+	case *alterTable:
+		return checkTable(c.Change.Table)
+	case *dropTables:
+		return cmp.Or(checkEntries(&catalog.EntryChange{Set: c.Drop.Entries}), checkRoles(&catalog.RoleChange{Set: c.Drop.Roles}))
+	case *changePolicy:
+		return checkPolicy(&c.Change)
+	case *changePartition:
+		return checkLimits(&c.Change.Limits)
+	case *changeRoles:
+		return checkRoles(&c.Change)
+	case *changeEntries:
+		return checkEntries(&c.Change)
+	case *changeSchema:
+		return checkSchema(&c.Change)
+	case *changeDefinitions:
+		return checkDefinitions(&c.Change)
+	case *claimDraft:
+		return checkClaim(&c.Claim)
+	case *prepareDraft:
+		return checkPreparation(&c.Preparation)
+	}
+	return nil
 }
 
 // publishable refuses a request of so many bytes that is too much for one entry of the log. A single table, role or entry has
