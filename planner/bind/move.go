@@ -1,0 +1,102 @@
+package bind
+
+import (
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// move binds MOVE.
+func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
+	if s.Group {
+		return b.moveGroups(s)
+	}
+	t, err := b.writable(s.Table.Name)
+	if err != nil {
+		return nil, err
+	}
+	b.Need(t.OID, privilege.Move)
+	if t.Grouped() {
+		return nil, pgerror.New(pgerror.WrongObjectType, "rows of table %q do not move one by one", t.Name).
+			WithDetail("They live in groups, and move with them.").
+			WithHint("MOVE GROUP %s WHERE ... moves groups.", t.Placement.Group.Name)
+	}
+	r, err := b.tableRelation(t, &s.Table, 0)
+	if err != nil {
+		return nil, err
+	}
+	sc := &Scope{relations: []*relation{r}}
+	m := &plan.Move{Table: t}
+	var where expr.Expr
+	if s.Where != nil {
+		nodes := b.optimizer.Expressions()
+		if where, err = b.moveCondition(s.Where, sc); err == nil && asksPerRow(where) {
+			b.optimizer.Forget(nodes)
+			where, err = b.moveCondition(keyInQuery(s, t), sc)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	secure, err := b.visible(t, catalog.SelectRows)
+	if err != nil {
+		return nil, err
+	}
+	if m.Access, err = b.optimizer.Restrict(&m.Program, t, secure, where); err != nil {
+		return nil, err
+	}
+	if err := b.destination(s, m); err != nil {
+		return nil, err
+	}
+	b.program(&m.Program)
+	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
+}
+
+// moveCondition binds the WHERE of a MOVE. Partitions judge it, so its subqueries are run once, before, where they can be.
+func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
+	if x, err := b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc, once: true}); err == nil {
+		return x, nil
+	}
+	return b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc})
+}
+
+// keyInQuery is the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)": a query finds the rows, where
+// partitions cannot judge them.
+func keyInQuery(s *ast.Move, t *catalog.Table) ast.Expr {
+	key := &ast.ColumnRef{Parts: []string{"ctid"}}
+	if len(t.PrimaryKey) == 1 {
+		key.Parts[0] = t.Columns[t.PrimaryKey[0]].Name
+	}
+	return &ast.In{X: key, Query: &ast.Select{Items: []ast.SelectItem{{Expr: key}}, From: []ast.TableExpr{&s.Table}, Where: s.Where}}
+}
+
+// destination binds where a MOVE moves to, and what it has to know of each object for that.
+func (b *Binder) destination(s *ast.Move, m *plan.Move) (err error) {
+	if s.Pin == ast.WithoutPin {
+		m.Pin = catalog.Unpin
+	}
+	t := m.Table
+	if s.Partition == nil {
+		for i, c := range t.Columns {
+			m.Program.Project = append(m.Program.Project, expr.NewColumn(i, c.Type, c.Name))
+		}
+		return nil
+	}
+	if m.Partition, err = b.partitionNumber(s.Partition); err != nil {
+		return err
+	}
+	if s.Pin != ast.WithoutPin {
+		m.Pin = catalog.Pin
+	}
+	key := t.PrimaryKey
+	if m.Groups {
+		key, m.Program.Distinct = key[:t.Placement.Group.Columns], true
+	}
+	for _, c := range key {
+		m.Program.Project = append(m.Program.Project, expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name))
+	}
+	return nil
+}
