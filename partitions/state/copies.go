@@ -47,7 +47,7 @@ func (x *entry) hiddenChanged() {
 	for _, t := range x.m.transactions.byID {
 		loaded = t.AppendHidden(loaded)
 	}
-	x.m.hidden = x.m.copies.Hidden().With(loaded)
+	x.m.hidden = x.m.copies.Hidden(loaded)
 }
 
 // touchTables has those who compare what they have read know that all rows of a copy have gone, or come.

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"cmp"
 	"slices"
 	"sort"
 
@@ -45,13 +44,6 @@ func (h Hidden) Except(loads []object.TransactionID, moves []object.LocationVers
 		return h
 	}
 	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool { return slices.Contains(loads, s.Load) || slices.Contains(moves, s.Left) })
-}
-
-// With adds the spans of another.
-func (h Hidden) With(more Hidden) Hidden {
-	all := slices.Concat(h, more)
-	slices.SortFunc(all, func(a, b HiddenSpan) int { return cmp.Compare(a.Start, b.Start) })
-	return all
 }
 
 // Skip moves an iterator over stored objects, which is at one, on to the first that is not hidden. It reports whether

@@ -1,7 +1,9 @@
 package stored
 
 import (
+	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -64,14 +66,16 @@ func ReadCopies(r storage.Reader) (Copies, error) {
 	})
 }
 
-// Hidden is where the rows are of those that are hidden.
-func (all Copies) Hidden() (h objects.Hidden) {
+// Hidden adds to the spans of loads where the rows are of those that are hidden, and sorts all.
+func (all Copies) Hidden(loaded objects.Hidden) objects.Hidden {
+	h := loaded
 	for _, c := range all {
 		for _, t := range c.Tables {
 			h = append(h, objects.HiddenSpan{Span: command.GroupSpan(t, c.Group), Left: c.Left})
 		}
 	}
-	return h.With(nil)
+	slices.SortFunc(h, func(a, b objects.HiddenSpan) int { return cmp.Compare(a.Start, b.Start) })
+	return h
 }
 
 // ReadHidden returns all that is hidden in a state.
@@ -85,5 +89,5 @@ func ReadHidden(r storage.Reader) (objects.Hidden, error) {
 		loaded = t.AppendHidden(loaded)
 		return nil
 	})
-	return copies.Hidden().With(loaded), err
+	return copies.Hidden(loaded), err
 }
