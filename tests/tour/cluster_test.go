@@ -4,7 +4,7 @@ package tour
 
 import (
 	"context"
-	"io/fs"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,11 +34,10 @@ func TestThreeNodes(t *testing.T) {
 func shell(t *testing.T, lines string) {
 	t.Helper()
 	dir := t.TempDir()
-	copyTree(t, dir)
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	// Job control (%1) is on in the shells of people.
-	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\n"+lines+"\nwait")
+	cmd := exec.CommandContext(ctx, "bash", "-c", "set -m\nset -e\n"+inClone(t, dir, lines)+"\nwait")
 	cmd.Dir, cmd.Env = dir, harness.Environ()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.WaitDelay = 5 * time.Second
@@ -55,33 +54,17 @@ func shell(t *testing.T, lines string) {
 	}
 }
 
-// copyTree copies what a clone would hold, so that the tour leaves nothing behind.
-func copyTree(t *testing.T, to string) {
+// inClone makes dir stand for a clone, so that the tour leaves nothing behind, and returns the
+// shell lines for it. The server is built from the tree itself: Go would compile a copy anew,
+// which takes minutes.
+func inClone(t *testing.T, dir, lines string) string {
 	t.Helper()
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(root, path)
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			if rel == ".git" || rel == "bin" || strings.HasPrefix(rel, "ssmr-data") {
-				return filepath.SkipDir
-			}
-			return os.MkdirAll(filepath.Join(to, rel), 0o755)
-		}
-		if !d.Type().IsRegular() {
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(to, rel), text, 0o644)
-	})
+	tree, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := os.CopyFS(filepath.Join(dir, "configs"), os.DirFS(filepath.Join(tree, "configs"))); err != nil {
+		t.Fatal(err)
+	}
+	return strings.ReplaceAll(lines, "go build -o bin/", fmt.Sprintf("go -C %q build -o %q/bin/", tree, dir))
 }

@@ -48,7 +48,6 @@ func TestPolicies(t *testing.T) {
 			t.Fatalf("a block of %s is not tested", b[1])
 		}
 	}
-	copyTree(t, dir)
 	t.Cleanup(func() { // what the shell has left running where the test has failed
 		running, _ := os.ReadFile(jobs)
 		for pid := range strings.FieldsSeq(string(running)) {
@@ -65,7 +64,7 @@ func TestPolicies(t *testing.T) {
 	_, port, _ := strings.Cut(address, ":")
 	cmd := exec.CommandContext(ctx, "bash", "-c",
 		strings.NewReplacer("-p 5433", "-p "+port, "ssmr-server plugin verify", "ssmr-server plugin verify --deadline 10s",
-			"ssmr-server plugin simulate", "ssmr-server plugin simulate --deadline 10s").Replace(script.String()))
+			"ssmr-server plugin simulate", "ssmr-server plugin simulate --deadline 10s").Replace(inClone(t, dir, script.String())))
 	cmd.Dir = dir
 	cmd.Env = append(harness.Environ(), "SSMR_LISTEN="+address, "SSMR_PLUGINS_CALL_TIMEOUT=10s", "GOPROXY=off", "PGCONNECT_TIMEOUT=10")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
