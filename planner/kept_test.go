@@ -45,6 +45,14 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 		"CURSOR count(LONG) FROM ROWS GROUP BY g",
 		"CURSOR g FROM ROWS WHERE g = ANY (array_fill(g, ARRAY[10000]))",
 		"CURSOR g FROM ROWS WHERE g = ANY (array_fill(g, ARRAY[10000])); MOVE 1 c#",
+		"CURSOR g FROM generate_series(1, 9) g WHERE g = ANY (string_to_array(repeat('1,', 20000 + g / 9) || 2, ',')::int[]); MOVE 2 c#",
+		"CURSOR 1 FROM ROWS JOIN generate_series(1, 9) h ON " + numbered(9, "repeat(g::text, 60000 + @) = repeat(least(h, 1)::text, 60000 + @)", " AND ") + "; MOVE 2 c#",
+		"CURSOR 1 FROM ROWS JOIN generate_series(1, 9) h ON LONG = repeat(least(h, 1)::text, 1 << 19); MOVE 2 c#",
+		"CURSOR 1 FROM ROWS, rows from (" + numbered(9, "unnest(ARRAY['', repeat('a', 60000 + @) || g])", ", ") + ")",
+		"CURSOR 1 FROM ROWS WHERE " + numbered(9, "repeat(g::text, 60000 + @) NOT IN (SELECT v FROM t UNION SELECT 'a')", " OR random() > 2 AND ") + " OR false",
+		"CURSOR " + numbered(9, "length(lag('a', 0, repeat(g::text, 60000 + @)) OVER ()) + length(lag('a', 5, repeat(g::text, 60000 + @)) OVER ())", ", ") + " FROM ROWS",
+		"CURSOR " + numbered(9, "count(repeat(g::text, 60000 + @)) OVER ()", ", ") + " FROM ROWS",
+		"SELECT FROM t WHERE id = # AND v IN (" + numbered(3000, "v || '@'", ", ") + ")",
 		"CURSOR left(LONG, 3) FROM ROWS; MOVE ALL c#",
 		"CURSOR substr(LONG, 2, 3) FROM ROWS; MOVE ALL c#",
 		"CURSOR btrim(repeat(' ', 1 << 19) || g) FROM ROWS; MOVE ALL c#",
@@ -75,11 +83,11 @@ func TestWhatIsKeptIsCounted(t *testing.T) {
 		before := liveBytes()
 		for i := range times {
 			if err := step(c, strconv.Itoa(i)); err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%.100s: %v", name, err)
 			}
 		}
 		if kept := liveBytes() - before; kept > account.Held()*5/4+3*size {
-			t.Errorf("%s: %d bytes are kept, and %d counted", name, kept, account.Held())
+			t.Errorf("%.100s: %d bytes are kept, and %d counted", name, kept, account.Held())
 		}
 		if s.Close(); account.Held() != 0 {
 			t.Errorf("%s: %d bytes are held at the end", name, account.Held())

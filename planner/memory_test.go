@@ -211,3 +211,59 @@ type leaving struct{ err error }
 
 func (l leaving) Columns([]session.Column) error { return nil }
 func (l leaving) Row([]datum.Datum) error        { return l.err }
+
+// TestValuesThatWait: small values count while they wait for others, and only so long.
+func TestValuesThatWait(t *testing.T) {
+	account, r := budget.New(budget.Config{Bytes: 16 << 20, Patience: time.Millisecond}).Open(), &recorder{}
+	s, err := newBackend(t, memory.New(1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	r.format = s.Format
+	c := &client{r: r, s: s}
+	// What is computed last fails, unless memory has ended before.
+	const many, last = 140, "(1 / (g - 1))::text"
+	values := strings.NewReplacer("V ", "repeat(g::text, 60000) ", "V,", "repeat(g::text, 60000),", "V]", "repeat(g::text, 60000)]", "LONG", "repeat(g::text, 100000)", "ROWS", "generate_series(1, 500) g")
+	state := func(sql string) string {
+		defer c.take()
+		err := c.query(t.Context(), values.Replace(sql))
+		_ = s.Sync(t.Context(), err != nil)
+		if account.Held() != 0 {
+			t.Errorf("%.60s: %d bytes are held", sql, account.Held())
+		}
+		if err == nil {
+			return ""
+		}
+		return sqlState(err)
+	}
+	var wide []string
+	for _, form := range []string{"*", "ARRAY[*]", "ROW(*)"} {
+		wide = append(wide, strings.Replace(form, "*", strings.Repeat("V, ", many)+last, 1))
+	}
+	for _, form := range []string{"V || (*)", "concat(V, *)", "replace(V, 'a', *)", "nullif(V, *)", "greatest(V, *)", "(V IN ('a', *))::text",
+		"(V = ANY (ARRAY[*]))::text", "CASE V WHEN * THEN 'a' END", "(V IS DISTINCT FROM (*))::text", "(V BETWEEN '' AND (*))::text",
+		"((V, 1) < (*, 2))::text", "((V, 1) IN ((*, 2), ('a', 3)))::text", "(ARRAY[V])[length(*)]", "(true AND V LIKE (*) AND g > 0)::text"} {
+		before, behind, _ := strings.Cut(form, "*")
+		wide = append(wide, strings.Repeat(before, many)+last+strings.Repeat(behind, many))
+	}
+	for _, x := range wide {
+		if got := state("SELECT " + x + " FROM ROWS"); got != pgerror.OutOfMemory {
+			t.Errorf("%.60s: %q, want 53200", x, got)
+		}
+	}
+	for _, sql := range []string{
+		"SELECT count(*) FROM generate_series(1, 1) h JOIN ROWS ON length(concat(V, V, h)) < h",
+		"SELECT count(*) FROM generate_series(1, 1) h LEFT JOIN ROWS ON length(LONG) < h",
+		"SELECT count(*) FROM generate_series(1, 1) h JOIN ROWS ON length(LONG) = h",
+		"SELECT count(*) FROM generate_series(1, 1000) h JOIN ROWS ON length(LONG) = h",
+		"SELECT sum(length(LONG)) OVER () FROM ROWS",
+		"SELECT lag(g, length(LONG)) OVER () FROM ROWS ORDER BY 1",
+		"SELECT h = 0 OR h IN (SELECT length(LONG) FROM ROWS) FROM generate_series(1, 2) h",
+		"SELECT count(*) FROM ROWS WHERE g = ANY (array_fill(g, ARRAY[5000]))",
+	} {
+		if got := state(sql); got != "" {
+			t.Errorf("%s: %s", sql, got)
+		}
+	}
+}

@@ -7,10 +7,13 @@ import (
 	"hash/maphash"
 	"sync"
 	"time"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/turns"
+	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
@@ -47,15 +50,33 @@ func (s *Session) record(r *running, tag string, err error) {
 	if !r.joined || s.tx.fixed || err != nil && (len(s.tx.savepoints) == 0 || conflicts(err)) {
 		return
 	}
-	size := len(r.st.text)
-	for _, p := range r.params {
-		size += int(max(32+p.LeastBytes(), p.MemoryBytes()/4)) // an array takes far more than its text
-	}
 	if r.count > maxStepRows || r.input != nil { // the rows that COPY has read are not kept
 		s.fix()
 		return
 	}
-	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size)
+	size, weight := len(r.st.text), int64(len(r.st.text)+len(r.st.name)+len(r.st.whole))
+	for _, list := range [][]datum.Datum{r.params, r.st.literals} {
+		for i := range list {
+			weight += list[i].MemoryBytes()
+		}
+	}
+	for i := range r.params {
+		size += int(32 + r.params[i].LeastBytes())
+	}
+	if size <= maxStepBytes && !s.tx.shares(r.st) {
+		weight += dialect.Weight(context.Background(), r.st.text) + planWeight(r.st.plan)
+	}
+	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size, weight)
+}
+
+// shares reports whether one of the last steps has a statement's tree and plan.
+func (t *transaction) shares(st *statement) bool {
+	for i := len(t.steps) - 1; i >= max(0, len(t.steps)-len(firstSteps{})); i-- {
+		if other := &t.steps[i].st; other.plan == st.plan && other.tree == st.tree {
+			return true
+		}
+	}
+	return false
 }
 
 // perform does something to a savepoint of the transaction, and records it.
@@ -64,13 +85,15 @@ func (s *Session) perform(do func(*execute.Transaction) error) error {
 		return err
 	}
 	if !s.tx.fixed {
-		s.addStep(&step{savepoint: do}, 32)
+		s.addStep(&step{savepoint: do}, 32, 0)
 	}
 	return nil
 }
 
-func (s *Session) addStep(one *step, size int) {
-	if s.tx.stepBytes += size; len(s.tx.steps) >= maxSteps || s.tx.stepBytes > maxStepBytes {
+// addStep keeps a step, if there is room. size is about what the client has sent for it, weight the memory that it refers to.
+func (s *Session) addStep(one *step, size int, weight int64) {
+	s.tx.stepBytes += size
+	if len(s.tx.steps) >= maxSteps || s.tx.stepBytes > maxStepBytes || !s.holdStep(weight+int64(unsafe.Sizeof(*one))+int64(len(one.failed))) {
 		s.fix()
 		return
 	}
@@ -81,6 +104,15 @@ func (s *Session) addStep(one *step, size int) {
 	s.tx.steps = append(s.tx.steps, *one)
 }
 
+// holdStep reports whether there is memory for a step. Large transactions leave room for their statements to come.
+func (s *Session) holdStep(bytes int64) bool {
+	held := &s.tx.held
+	if held.Account = s.start.Memory; held.Bytes()+bytes <= memory.SmallBytes/2 {
+		return held.Try(bytes)
+	}
+	return held.Offer(bytes)
+}
+
 // firstSteps is room for all steps of most transactions.
 type firstSteps [16]step
 
@@ -88,10 +120,11 @@ var spareSteps = sync.Pool{New: func() any { return new(firstSteps) }}
 
 // end forgets the transaction.
 func (t *transaction) end() {
-	if room := t.firstSteps; room != nil && t.steps != nil {
+	if room := t.firstSteps; room != nil {
 		clear(room[:min(len(t.steps), len(room))])
 		spareSteps.Put(room)
 	}
+	t.held.Release()
 	*t = transaction{}
 }
 
@@ -104,7 +137,10 @@ func failure(err error) string {
 }
 
 // fix says that the transaction cannot be executed again.
-func (s *Session) fix() { s.tx.fixed, s.tx.steps = true, nil }
+func (s *Session) fix() {
+	s.tx.fixed, s.tx.steps, s.tx.firstSteps = true, nil, nil
+	s.tx.held.Release()
+}
 
 // conflicts reports whether an error is 40001.
 func conflicts(err error) bool {

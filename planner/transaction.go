@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
@@ -46,6 +47,7 @@ type transaction struct {
 	steps      []step
 	firstSteps *firstSteps // where steps began
 	stepBytes  int
+	held       memory.Hold // for steps
 	replays    int
 	replaying  bool // the client hears nothing
 	fixed      bool
@@ -167,6 +169,7 @@ func (s *Session) fail() {
 		return
 	}
 	s.forgetExported()
+	s.fix()
 	if s.tx.work != nil {
 		s.tx.work.Rollback()
 	}

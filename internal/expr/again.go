@@ -43,7 +43,7 @@ func again(e Expr) Expr {
 	return e
 }
 
-// operand is a value on its way through the comparisons of one evaluation.
+// operand is a value on its way through the comparisons of one evaluation, which ends with Env.resume.
 type operand struct {
 	expr     Expr
 	volatile bool
@@ -56,6 +56,9 @@ func (o *operand) eval(env *Env) (datum.Datum, error) {
 		return o.value, nil
 	}
 	v, err := o.expr.Eval(env)
+	if err == nil {
+		err = env.wait(o.expr, &v)
+	}
 	o.value, o.known = v, err == nil
 	return v, err
 }

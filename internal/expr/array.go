@@ -249,7 +249,7 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 	env.untilLook -= int64(len(e.List))
 	null := l.IsNull()
 	for i, x := range e.List {
-		r, err := x.Eval(env)
+		r, err := env.evalAfter(e.Left, &l, x)
 		if err == nil {
 			err = env.interruptedAt(i)
 		}
@@ -280,12 +280,12 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	a, err := e.Array.Eval(env)
+	a, err := env.evalAfter(e.Left, &l, e.Array)
 	if err != nil || a.IsNull() {
 		return datum.Datum{}, err
 	}
 	if e.search && !l.IsNull() {
-		set, err := env.setOf(a.Array())
+		set, err := env.setOf(&a)
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -317,17 +317,11 @@ func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 
 // Eval builds the array.
 func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
-	list := make([]datum.Datum, len(e.Elems))
-	for i, x := range e.Elems {
-		var err error
-		if list[i], err = x.Eval(env); err == nil {
-			err = env.interruptedAt(i)
-		}
-		if err != nil {
-			return datum.Datum{}, err
-		}
+	list, err := env.AppendValues(make([]datum.Datum, 0, len(e.Elems)), e.Elems)
+	if err != nil {
+		return datum.Datum{}, err
 	}
-	if err := env.ReserveSmall(e.Elems, list); err != nil {
+	if err := env.reserve(SmallBytes(e.Elems, list)); err != nil {
 		return datum.Datum{}, err
 	}
 	return env.array(e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())

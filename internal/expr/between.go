@@ -93,6 +93,7 @@ func (*Between) Type() datum.Type { return datum.Bool }
 
 // Eval stops where AND and OR over the comparisons would.
 func (e *Between) Eval(env *Env) (datum.Datum, error) {
+	defer env.resume(env.waiting)
 	x := operand{expr: e.Arg, volatile: e.volatile[0]}
 	low := operand{expr: e.Low, volatile: e.volatile[1]}
 	high := operand{expr: e.High, volatile: e.volatile[2]}

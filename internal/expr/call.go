@@ -151,7 +151,12 @@ func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	b, err := fetch(c.Args[1], env, &right)
+	b := &right
+	if c.ext.depth > shallow {
+		right, err = env.evalAfter(c.Args[0], a, c.Args[1])
+	} else {
+		b, err = fetch(c.Args[1], env, &right)
+	}
 	if err != nil || (c.strict && (a.IsNull() || b.IsNull())) {
 		return datum.Datum{}, err
 	}
@@ -224,24 +229,17 @@ func fetch(e Expr, env *Env, buf *datum.Datum) (*datum.Datum, error) {
 }
 
 func (c *Call) eval3(env *Env) (datum.Datum, error) {
-	var v [3]datum.Datum
-	null := false
-	for i, e := range c.Args {
-		var err error
-		if v[i], err = e.Eval(env); err != nil {
-			return datum.Datum{}, err
-		}
-		null = null || v[i].IsNull()
-	}
-	if null && c.strict {
-		return datum.Datum{}, nil
+	var room [3]datum.Datum
+	v, err := env.AppendValues(room[:0], c.Args)
+	if err != nil || c.strict && slices.ContainsFunc(v, datum.Datum.IsNull) {
+		return datum.Datum{}, err
 	}
 	if err := env.Spend(callWork + weight(&v[0]) + weight(&v[1]) + weight(&v[2])); err != nil {
 		return datum.Datum{}, err
 	}
 	result, err := c.f3(v[0], v[1], v[2])
 	if env.untilLook -= weight(&result); err == nil && env.mayShare(&result) {
-		return env.detach(result, v[:]...)
+		return env.detach(result, v...)
 	}
 	return result, err
 }
@@ -250,26 +248,18 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 // arity take no memory once it has grown.
 func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 	base := len(env.stack)
-	null := false
-	for _, e := range c.Args {
-		v, err := e.Eval(env)
-		if err != nil {
-			env.stack = env.stack[:base]
-			return datum.Datum{}, err
-		}
-		null = null || v.IsNull()
-		env.stack = append(env.stack, v)
+	defer env.pop(base, env.waiting)
+	if err := env.push(c.Args); err != nil {
+		return datum.Datum{}, err
 	}
 	args := env.stack[base:len(env.stack):len(env.stack)]
-	var v datum.Datum
-	var err error
-	if !null || !c.strict {
-		if v, err = c.many(env, args); err == nil && env.mayShare(&v) {
-			v, err = env.detach(v, args...)
-		}
+	if c.strict && slices.ContainsFunc(args, datum.Datum.IsNull) {
+		return datum.Datum{}, nil
 	}
-	clear(args)
-	env.stack = env.stack[:base]
+	v, err := c.many(env, args)
+	if err == nil && env.mayShare(&v) {
+		return env.detach(v, args...)
+	}
 	return v, err
 }
 

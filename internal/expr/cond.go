@@ -187,10 +187,7 @@ func (e *Case) Eval(env *Env) (datum.Datum, error) {
 		if err != nil {
 			return datum.Datum{}, err
 		}
-		outer := env.caseValue
-		env.caseValue = v
-		then, err := e.choose(env)
-		env.caseValue = outer
+		then, err := e.chooseBy(env, v)
 		if err != nil {
 			return datum.Datum{}, err
 		}
@@ -201,6 +198,19 @@ func (e *Case) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	return then.Eval(env)
+}
+
+// chooseBy is choose with the value of the operand.
+func (e *Case) chooseBy(env *Env, v datum.Datum) (Expr, error) {
+	defer env.resume(env.waiting)
+	if err := env.wait(e.Operand, &v); err != nil {
+		return nil, err
+	}
+	outer := env.caseValue
+	env.caseValue = v
+	then, err := e.choose(env)
+	env.caseValue = outer
+	return then, err
 }
 
 func (e *Case) choose(env *Env) (Expr, error) {
@@ -249,7 +259,7 @@ func (e *NullIf) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	r, err := e.Right.Eval(env)
+	r, err := env.evalAfter(e.Left, &l, e.Right)
 	if err != nil || l.IsNull() || r.IsNull() {
 		return l, err
 	}
@@ -267,7 +277,7 @@ func (e *MinMax) Eval(env *Env) (datum.Datum, error) {
 	}
 	var best datum.Datum
 	for i, a := range e.Args {
-		v, err := a.Eval(env)
+		v, err := env.evalAfter(e, &best, a)
 		if err == nil {
 			err = env.interruptedAt(i)
 		}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"unsafe"
+	"weak"
 
 	"github.com/ssmr/ssmr/internal/datum"
 )
@@ -85,9 +86,10 @@ func (s *constSet) sorted(env *Env) (*valueSet, error) {
 
 // arraySet is the set of an array that values were compared with.
 type arraySet struct {
-	at    uintptr      // the array's address. By itself it is a hint, which keeps no array of an earlier row in memory.
-	array *datum.Array // nil: it was met once
-	set   *valueSet
+	at    uintptr                   // the array's address, which is a hint
+	array weak.Pointer[datum.Array] // that set is of
+	set   *valueSet                 // nil: the array was met once
+	bytes int64                     // of Env.Cache
 }
 
 // keptSets is how many arrays an Env remembers.
@@ -96,28 +98,54 @@ const keptSets = 4
 // setOf returns the set of an array that many rows are compared with, which is made when
 // the array is met again; nil where it is not worth while. What a set costs depends on what was
 // evaluated before, so there is none where LimitWork counts.
-func (e *Env) setOf(a *datum.Array) (*valueSet, error) {
-	if len(a.Elems) < setThreshold || e.limited {
+func (e *Env) setOf(a *datum.Datum) (*valueSet, error) {
+	if len(a.Array().Elems) < setThreshold || e.limited {
 		return nil, nil
 	}
-	at := uintptr(unsafe.Pointer(a))
+	at := uintptr(unsafe.Pointer(a.Array()))
 	i := slices.IndexFunc(e.sets, func(s arraySet) bool { return s.at == at })
 	if i < 0 {
 		if len(e.sets) == keptSets {
-			e.sets = append(e.sets[:0], e.sets[1:]...)
+			e.dropSet(&e.sets[0])
+			e.sets = slices.Delete(e.sets, 0, 1)
 		}
 		e.sets = append(e.sets, arraySet{at: at})
 		return nil, nil
 	}
-	// It counts for each row that it is used for, since what a row takes is given back behind it.
-	if err := e.reserve(int64(len(a.Elems)) * datum.SlotBytes); err != nil {
+	s := &e.sets[i]
+	if s.set == nil {
+		return e.makeSet(s, a)
+	}
+	if s.array.Value() != a.Array() { // another one has taken its place
+		e.dropSet(s)
+	}
+	return s.set, nil
+}
+
+func (e *Env) makeSet(s *arraySet, array *datum.Datum) (*valueSet, error) {
+	if err := array.Measure((*looker)(e)); err != nil {
 		return nil, err
 	}
-	s := &e.sets[i]
-	var err error
-	if s.set == nil {
-		s.array = a
-		s.set, err = newValueSet(e, len(a.Elems), func(i int) datum.Datum { return a.Elems[i] })
+	if e.Cache != nil {
+		bytes := array.MemoryBytes() // the elements outlast the array
+		if err := e.Cache.Add(e.Context(), bytes); err != nil {
+			return nil, err
+		}
+		s.bytes = bytes
 	}
-	return s.set, err
+	a := array.Array()
+	set, err := newValueSet(e, len(a.Elems), func(i int) datum.Datum { return a.Elems[i] })
+	if err != nil {
+		e.dropSet(s)
+		return nil, err
+	}
+	s.array, s.set = weak.Make(a), set
+	return set, nil
+}
+
+func (e *Env) dropSet(s *arraySet) {
+	if s.bytes > 0 {
+		_ = e.Cache.Add(e.Context(), -s.bytes) // what is given back is not refused
+	}
+	*s = arraySet{at: s.at}
 }

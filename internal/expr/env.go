@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"context"
 	"encoding/binary"
 	"math"
 	"time"
@@ -29,11 +30,13 @@ type Env struct {
 	// is one. nil: nothing ends it.
 	Interrupt Interrupter
 	// Reserve is asked before a value of more than 64 KiB is made, with its size in
-	// bytes, or that of a temporary copy; its error is the evaluation's. Nothing is
+	// bytes, or that of a temporary copy; its error is the evaluation's. These are not
 	// given back: values are garbage when nobody holds the row any more that they were
-	// computed for, so who counts them starts anew with each row. nil: no bound but
-	// that of each value (MaxValueBytes).
+	// computed for, so who counts them starts anew with each row. Smaller values are asked for
+	// together, and given back by a negative size. nil: no bound but that of each value (MaxValueBytes).
 	Reserve func(bytes int64) error
+	// Cache takes the memory of what is kept from row to row, until LimitWork or the Env's end. nil: it is not counted.
+	Cache Hold
 	// Subquery evaluates a Subquery with the values of its arguments, which are valid until it
 	// returns. It may use the Env: Row and Params are put back behind it. nil: there are none.
 	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
@@ -43,13 +46,27 @@ type Env struct {
 
 	caseValue datum.Datum   // of the innermost CASE with an operand
 	stack     []datum.Datum // arguments of the calls under evaluation
-	limited   bool          // by work
-	work      int64         // that evaluations may still do, beside untilLook
-	untilLook int64         // work until the bounds are looked at again
-	looked    bool          // at the bounds, since LimitWork
-	turn      turns.Turn    // of Turns
-	sets      []arraySet    // see setOf
-	search    string        // see searches
+	waiting   waiting
+	limited   bool       // by work
+	work      int64      // that evaluations may still do, beside untilLook
+	untilLook int64      // work until the bounds are looked at again
+	looked    bool       // at the bounds, since LimitWork
+	turn      turns.Turn // of Turns
+	sets      []arraySet // see setOf
+	search    string     // see searches
+}
+
+// Hold takes memory, or gives it back where bytes is negative, as a *memory.Hold does.
+type Hold interface {
+	Add(ctx context.Context, bytes int64) error
+}
+
+// Context is Interrupt, where that is one.
+func (e *Env) Context() context.Context {
+	if ctx, ok := e.Interrupt.(context.Context); ok {
+		return ctx
+	}
+	return context.Background()
 }
 
 // Session is what the session functions tell. Times are microseconds since

@@ -244,7 +244,7 @@ func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
 			isTrue, err = e.inBloom(env)
 			return isTrue, false, err
 		}
-		if e.op == opLike || e.op == opNotLike {
+		if (e.op == opLike || e.op == opNotLike) && e.Args[1].extent().depth <= shallow {
 			return e.matches(env)
 		}
 	}

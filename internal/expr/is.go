@@ -125,7 +125,7 @@ func (e *IsDistinct) Eval(env *Env) (datum.Datum, error) {
 	if err != nil {
 		return datum.Datum{}, err
 	}
-	r, err := e.Right.Eval(env)
+	r, err := env.evalAfter(e.Left, &l, e.Right)
 	if err != nil {
 		return datum.Datum{}, err
 	}

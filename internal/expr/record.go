@@ -57,17 +57,14 @@ func (e *Field) Type() datum.Type { return e.Typ }
 
 // Eval makes the row.
 func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
-	fields := make([]datum.Datum, len(e.Fields))
-	for i, x := range e.Fields {
-		var err error
-		if fields[i], err = x.Eval(env); err != nil {
-			return datum.Datum{}, err
-		}
+	fields, err := env.AppendValues(make([]datum.Datum, 0, len(e.Fields)), e.Fields)
+	if err != nil {
+		return datum.Datum{}, err
 	}
 	if err := env.Spend(callWork + 16*int64(len(fields))); err != nil {
 		return datum.Datum{}, err
 	}
-	if err := env.ReserveSmall(e.Fields, fields); err != nil {
+	if err := env.reserve(SmallBytes(e.Fields, fields)); err != nil {
 		return datum.Datum{}, err
 	}
 	return datum.NewRecord(e.Row, fields)

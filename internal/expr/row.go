@@ -90,7 +90,7 @@ func (e *RowCompare) Eval(env *Env) (datum.Datum, error) {
 		if err != nil {
 			return datum.Datum{}, err
 		}
-		r, err := e.Right[i].Eval(env)
+		r, err := env.evalAfter(e.Left[i], &l, e.Right[i])
 		if err != nil || l.IsNull() || r.IsNull() {
 			return datum.Datum{}, err
 		}

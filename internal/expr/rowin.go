@@ -112,6 +112,7 @@ func (*RowIn) Type() datum.Type { return datum.Bool }
 
 // Eval compares row by row, up to the first that is equal.
 func (e *RowIn) Eval(env *Env) (datum.Datum, error) {
+	defer env.resume(env.waiting)
 	left := make([]operand, len(e.Left))
 	for i, x := range e.Left {
 		left[i] = operand{expr: x, volatile: e.volatile[i]}

@@ -36,16 +36,9 @@ func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.NotSupported("a subquery in this place")
 	}
 	base := len(env.stack)
-	defer func() {
-		clear(env.stack[base:])
-		env.stack = env.stack[:base]
-	}()
-	for _, a := range e.Args {
-		v, err := a.Eval(env)
-		if err != nil {
-			return datum.Datum{}, err
-		}
-		env.stack = append(env.stack, v)
+	defer env.pop(base, env.waiting)
+	if err := env.push(e.Args); err != nil {
+		return datum.Datum{}, err
 	}
 	args := env.stack[base:len(env.stack):len(env.stack)]
 	row, params, operand := env.Row, env.Params, env.caseValue

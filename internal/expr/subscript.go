@@ -159,7 +159,7 @@ func (e *Subscript) Eval(env *Env) (datum.Datum, error) {
 	v := a.Array()
 	at, inside := int64(0), len(v.Dims) == len(e.Indexes)
 	for dim, x := range e.Indexes {
-		i, err := x.Eval(env)
+		i, err := env.evalAfter(e.Array, &a, x)
 		if err != nil || i.IsNull() {
 			return datum.Datum{}, err
 		}
@@ -190,7 +190,7 @@ func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 		if x == nil {
 			continue
 		}
-		if bounds[i], err = x.Eval(env); err != nil || bounds[i].IsNull() {
+		if bounds[i], err = env.evalAfter(e.Array, &a, x); err != nil || bounds[i].IsNull() {
 			return datum.Datum{}, err
 		}
 	}

@@ -27,6 +27,9 @@ const (
 // about a byte that is read or made; 0 ends the bound. Beyond it they fail with
 // 54000. A command, which nobody can cancel once it is logged, needs such a bound.
 func (e *Env) LimitWork(units int64) {
+	for i := range e.sets {
+		e.dropSet(&e.sets[i])
+	}
 	e.limited, e.work, e.untilLook, e.looked, e.turn, e.sets = units > 0, units, 0, false, turns.Turn{}, nil
 }
 
@@ -97,21 +100,6 @@ func (e *Env) reserve(bytes int64) error {
 		return nil
 	}
 	return e.Reserve(bytes)
-}
-
-// ReserveSmall asks for the memory of the values of a list that were too small to be asked for one by one.
-func (e *Env) ReserveSmall(list []Expr, values []datum.Datum) error {
-	sum := int64(0)
-	for i, x := range list {
-		switch x.(type) {
-		case *Column, *Param, *Const:
-		default:
-			if size := values[i].MemoryBytes(); size <= smallValue+datum.SlotBytes {
-				sum += size
-			}
-		}
-	}
-	return e.reserve(sum)
 }
 
 // Copies is called before so many copies are made of values of so many bytes. It spends the work, and asks for the memory.

@@ -118,10 +118,15 @@ func (h *Hold) Try(bytes int64) bool {
 	if h == nil || h.Account == nil {
 		return true
 	}
-	now, end := context.WithCancel(context.Background())
-	end()
-	return h.Add(now, bytes) == nil
+	return h.Add(ended, bytes) == nil
 }
+
+// ended is a context that nobody waits in.
+var ended = func() context.Context {
+	ctx, end := context.WithCancel(context.Background())
+	end()
+	return ctx
+}()
 
 // Offer takes more for what could be elsewhere, as on disk. It does not wait, and leaves a quarter of what the
 // session could have for what has to be in memory. It reports whether there is room.

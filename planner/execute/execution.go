@@ -71,7 +71,7 @@ func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settin
 	e := spareExecutions.Get().(*Execution)
 	e.x, e.plan, e.settings, e.tx, e.held.Account = x, p, settings, tx, settings.Memory
 	e.facts = &e.own
-	e.env.Interrupt, e.env.Reserve, e.env.Turns = ctx, settings.Reserve, settings.Turns
+	e.env.Interrupt, e.env.Reserve, e.env.Cache, e.env.Turns = ctx, settings.Reserve, &e.held, settings.Turns
 	return e
 }
 
@@ -498,6 +498,7 @@ func (e *Execution) Close() {
 		e.snapshot.leave()
 	}
 	e.snapshot = nil
+	e.env.LimitWork(0) // drops what is cached
 	e.held.Release()
 	if e.touches != nil {
 		e.told()

@@ -41,12 +41,13 @@ type Worker struct {
 	made   memory.Hold
 	budget *memory.Budget
 	arrays memory.Hold // of the row that had the most elements, since Rest
+	cached memory.Hold // see cache
 }
 
 // Open has the worker take from the memory of a node, and wait for its turns; see Close.
 func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 	if w.Env.Reserve == nil {
-		w.Env.Reserve = w.reserve
+		w.Env.Reserve, w.Env.Cache = w.reserve, (*cache)(w)
 	}
 	w.budget, w.Env.Turns = budget, t
 }
@@ -54,7 +55,9 @@ func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 // Close gives back what it has.
 func (w *Worker) Close() {
 	w.Rest()
-	w.made.Account, w.arrays.Account = nil, nil
+	w.Env.LimitWork(0) // drops what is cached
+	w.cached.Account.Close()
+	w.made.Account, w.arrays.Account, w.cached.Account = nil, nil, nil
 }
 
 // reserve takes the memory of a value that is about to be made (expr.Env.Reserve).
@@ -83,14 +86,19 @@ func (w *Worker) DecodeArray(encoded []byte, elements int) (datum.Datum, error) 
 }
 
 // Context is that of the call.
-func (w *Worker) Context() context.Context {
-	if ctx, ok := w.Env.Interrupt.(context.Context); ok {
-		return ctx
+func (w *Worker) Context() context.Context { return w.Env.Context() }
+
+// cache is expr.Env.Cache of a worker. It has an account of its own, as it outlasts Rest.
+type cache Worker
+
+func (c *cache) Add(ctx context.Context, bytes int64) error {
+	if c.cached.Account == nil {
+		c.cached.Account = c.budget.Open()
 	}
-	return context.Background()
+	return c.cached.Add(ctx, bytes)
 }
 
-// Rest gives everything back until the next row.
+// Rest gives back what it has for rows, until the next one.
 func (w *Worker) Rest() {
 	w.shrink()
 	if cap(w.room) > maxRoom {
@@ -174,13 +182,8 @@ func (w *Worker) Holds(cond expr.Expr) (bool, error) {
 
 // Evaluate evaluates expressions over Env.Row into Values, and returns about what these take where they are encoded.
 func (w *Worker) Evaluate(list []expr.Expr) (bytes int64, err error) {
-	w.Values = w.Values[:0]
-	for _, e := range list {
-		v, err := e.Eval(&w.Env)
-		if err != nil {
-			return 0, err
-		}
-		w.Values = append(w.Values, v)
+	if w.Values, err = w.Env.AppendValues(w.Values[:0], list); err != nil {
+		return 0, err
 	}
 	return datum.TupleBytes(w.Values), nil
 }

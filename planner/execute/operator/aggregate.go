@@ -160,7 +160,7 @@ func (r *aggregateRows) take(ctx context.Context, row []datum.Datum) error {
 	} else {
 		r.run.Env.Row = row
 		var err error
-		if r.key, err = evalRow(r.run.Env, r.plan.Groups, r.key); err != nil {
+		if r.key, err = r.run.Env.AppendValues(r.key[:0], r.plan.Groups); err != nil {
 			return err
 		}
 		groups = r.key

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -30,7 +31,7 @@ func (a *applied) begin(ctx context.Context, left []datum.Datum) error {
 	if err := a.memory.Need(ctx, RowBytes(left)); err != nil {
 		return err
 	}
-	env := a.run.Env
+	env, made := a.run.Env, a.run.made()
 	params, err := a.run.ownParams(&a.memory)
 	if err != nil {
 		return err
@@ -40,7 +41,13 @@ func (a *applied) begin(ctx context.Context, left []datum.Datum) error {
 		if params[b.Param], err = b.Value.Eval(env); err != nil {
 			return err
 		}
+		if _, given := b.Value.(*expr.Column); !given {
+			if err := a.memory.Need(ctx, params[b.Param].MemoryBytes()); err != nil {
+				return err
+			}
+		}
 	}
+	a.run.forget(made)
 	a.params = params
 	defer a.run.useParams(a.run.useParams(params))
 	a.right, err = a.run.Open(a.plan.Right)

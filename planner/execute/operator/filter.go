@@ -45,19 +45,6 @@ func (r *valuesRows) Close() {
 	r.values.release()
 }
 
-// evalRow evaluates expressions into the room of the last row.
-func evalRow(env *expr.Env, exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
-	room = room[:0]
-	for _, e := range exprs {
-		v, err := e.Eval(env)
-		if err != nil {
-			return room, err
-		}
-		room = append(room, v)
-	}
-	return room, nil
-}
-
 // filterRows lets rows pass for which a condition is true.
 type filterRows struct {
 	env    *expr.Env

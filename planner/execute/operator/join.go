@@ -23,14 +23,15 @@ type joinRows struct {
 	// lookedUp is after how many left rows a look-up join has gone over to its whole right side; 0: it has not.
 	lookedUp int64
 
-	row     []datum.Datum // the current left row; nil: none
-	at      int32         // the next right row that has its keys; -1: none
-	matched bool
-	rest    int // full join: the next right row that may have had no match
-	key     []datum.Datum
-	extra   []datum.Datum // the entry that did not fit into right
-	room    room
-	out     []datum.Datum // the row of room
+	row       []datum.Datum // the current left row; nil: none
+	at        int32         // the next right row that has its keys; -1: none
+	matched   bool
+	rest      int // full join: the next right row that may have had no match
+	key       []datum.Datum
+	keyValues rowValues
+	extra     []datum.Datum // the entry that did not fit into right
+	room      room
+	out       []datum.Datum // the row of room
 }
 
 // lefts gives the left rows of a join.
@@ -40,7 +41,7 @@ type lefts interface {
 }
 
 func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
-	j := &joinRows{run: r, plan: s, left: None{}, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}}
+	j := &joinRows{run: r, plan: s, left: None{}, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}, keyValues: rowValues{run: r}}
 	if s.Arrays != nil {
 		j.lefts = &batchedLefts{}
 	}
@@ -110,18 +111,13 @@ func (r *joinRows) begin(row []datum.Datum) error {
 	return err
 }
 
-// keyOf evaluates keys over a row, into r.key.
+// keyOf evaluates the keys of a join over a row, into r.key. It is not whole where a part is NULL, which equals nothing.
 func (r *joinRows) keyOf(row []datum.Datum, keys []expr.Expr) (whole bool, err error) {
-	r.key, whole, err = r.run.keyOf(row, keys, r.key)
-	return whole, err
+	r.key, err = r.keyValues.evalAnew(keys, row, r.key)
+	return err == nil && isWhole(r.key), err
 }
 
-// keyOf evaluates the keys of a join over a row, into buf. The key is not whole where a part is NULL, which equals nothing.
-func (r *Runtime) keyOf(row []datum.Datum, keys []expr.Expr, buf []datum.Datum) (key []datum.Datum, whole bool, err error) {
-	r.Env.Row = row
-	key, err = evalRow(r.Env, keys, buf)
-	return key, err == nil && !slices.ContainsFunc(key, datum.Datum.IsNull), err
-}
+func isWhole(key []datum.Datum) bool { return !slices.ContainsFunc(key, datum.Datum.IsNull) }
 
 // pair returns the left row with the next right one that matches it, or what the kind of the
 // join makes of it. It is false when there is nothing more of the left row.
@@ -188,7 +184,9 @@ func (r *Runtime) accepts(cond expr.Expr, row []datum.Datum) (bool, error) {
 		return true, nil
 	}
 	r.Env.Row = row
+	made := r.made()
 	ok, _, err := expr.EvalBool(cond, r.Env)
+	r.forget(made)
 	return ok, err
 }
 
@@ -222,7 +220,8 @@ func (r *joinRows) Close() {
 	r.right.clear()
 	r.aside.close()
 	r.room.memory.Release()
-	r.row, r.lefts = nil, &allLefts{ended: true}
+	r.keyValues.release()
+	r.row, r.key, r.lefts = nil, nil, &allLefts{ended: true}
 }
 
 // Used implements Measured.

@@ -50,11 +50,12 @@ func (r *Runtime) makeFilter(ctx context.Context, f *plan.KeyFilter, memory *Mem
 	if err := memory.Need(ctx, 2*int64(size)+params); err != nil {
 		return err
 	}
-	bloom := make(expr.Bloom, size)
+	bloom, made := make(expr.Bloom, size), r.made()
 	for i := range count {
 		if err := r.Env.Spend(rowWork); err != nil {
 			return err
 		}
+		r.forget(made)
 		v, err := value(i)
 		if err != nil {
 			return err

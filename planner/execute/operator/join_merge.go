@@ -18,12 +18,25 @@ type merged struct {
 
 	right   Rows          // nil: not opened yet
 	head    []datum.Datum // its next row
-	headKey []datum.Datum
+	headKey mergeKey
 	ended   bool // there is none
 
-	key, last []datum.Datum // of the left row, and of the last one that has had a whole key
-	peers     store         // the right rows with the key last
-	at        int           // the next of them
+	key, last mergeKey // of the left row, and of the last one that has had a whole key
+	peers     store    // the right rows with the key last
+	at        int      // the next of them
+}
+
+// mergeKey is the key of a row.
+type mergeKey struct {
+	values []datum.Datum
+	held   rowValues
+}
+
+// eval reports whether the key is whole.
+func (k *mergeKey) eval(r *Runtime, keys []expr.Expr, row []datum.Datum) (whole bool, err error) {
+	k.held.run = r
+	k.values, err = k.held.evalAnew(keys, row, k.values)
+	return err == nil && isWhole(k.values), err
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
@@ -37,12 +50,11 @@ func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
 }
 
 func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {
-	var whole bool
-	if m.key, whole, err = m.run.keyOf(left, m.plan.LeftKeys, m.key); !whole {
+	if whole, err := m.key.eval(m.run, m.plan.LeftKeys, left); !whole {
 		m.at = m.peers.count
 		return err
 	}
-	if m.at = 0; m.last != nil && compareKeys(m.run.Env, m.key, m.last) == 0 {
+	if m.at = 0; m.last.values != nil && compareKeys(m.run.Env, m.key.values, m.last.values) == 0 {
 		return nil
 	}
 	m.key, m.last = m.last, m.key
@@ -53,7 +65,7 @@ func (m *merged) begin(ctx context.Context, left []datum.Datum) (err error) {
 		}
 	}
 	for err == nil && !m.ended {
-		c := compareKeys(m.run.Env, m.headKey, m.last)
+		c := compareKeys(m.run.Env, m.headKey.values, m.last.values)
 		if c > 0 {
 			break
 		}
@@ -77,8 +89,7 @@ func (m *merged) advance(ctx context.Context) error {
 		if err := m.run.Env.Spend(rowWork); err != nil {
 			return err
 		}
-		var whole bool
-		if m.headKey, whole, err = m.run.keyOf(row, m.plan.RightKeys, m.headKey); whole || err != nil {
+		if whole, err := m.headKey.eval(m.run, m.plan.RightKeys, row); whole || err != nil {
 			return err
 		}
 	}
@@ -100,4 +111,8 @@ func (m *merged) close() {
 		m.right.Close()
 	}
 	m.peers.clear()
+	for _, k := range []*mergeKey{&m.headKey, &m.key, &m.last} {
+		k.held.release()
+		k.values = nil
+	}
 }

@@ -68,7 +68,6 @@ func (l *batchedLefts) tooMany(ctx context.Context, r *joinRows) bool {
 // fill reads the next batch, and then what may match it.
 func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 	r.right.clear()
-	r.run.Values.Release() // the keys of the last batch
 	l.rows, l.at, l.size = l.rows[:0], 0, min(max(firstBatch, 2*l.size), mostBatch)
 	if r.plan.OneByOne { // larger batches save nothing
 		l.size = firstBatch
@@ -83,16 +82,16 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 			l.ended = true
 			break
 		}
-		size := RowBytes(row)
+		whole, err := r.keyOf(row, r.plan.LeftKeys)
+		if err != nil {
+			return err
+		}
+		size := RowBytes(row) + RowBytes(r.key)
 		if err := r.memory.Need(ctx, size); err != nil {
 			return err
 		}
 		bytes += size
 		l.rows = append(l.rows, Clone(row))
-		whole, err := r.keyOf(row, r.plan.LeftKeys)
-		if err != nil {
-			return err
-		}
 		for i := 0; whole && i < len(r.key); i++ {
 			elems[i] = append(elems[i], r.key[i])
 		}

@@ -91,14 +91,36 @@ func (v *rowValues) keep() {
 	}
 }
 
-// eval is evalRow that keeps the values.
-func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
-	row, err := evalRow(v.run.Env, exprs, room)
+// fewBytes are not counted: an operator takes as much itself.
+const fewBytes = 1 << 10
+
+// hold counts what was made without asking.
+func (v *rowValues) hold(bytes int64) error {
+	if bytes <= fewBytes {
+		return nil
+	}
+	err := v.run.Held.Add(v.run.Context(), bytes)
 	if err == nil {
-		err = v.run.Env.ReserveSmall(exprs, row)
+		v.bytes += bytes
+	}
+	return err
+}
+
+// eval evaluates expressions into the room of the last row, and keeps the values.
+func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, error) {
+	row, err := v.run.Env.AppendValues(room[:0], exprs)
+	if err == nil {
+		err = v.hold(expr.SmallBytes(exprs, row))
 	}
 	v.keep()
 	return row, err
+}
+
+// evalAnew is eval of values that take the place of those that are kept.
+func (v *rowValues) evalAnew(exprs []expr.Expr, row, room []datum.Datum) ([]datum.Datum, error) {
+	v.release()
+	v.run.Env.Row = row
+	return v.eval(exprs, room)
 }
 
 // release gives back what is kept.
@@ -106,6 +128,21 @@ func (v *rowValues) release() {
 	if v.bytes > 0 {
 		_ = v.run.Held.Add(context.Background(), -v.bytes) // what is given back is not refused
 		v.bytes = 0
+	}
+}
+
+// made is how much expressions have made since Values was released; forget gives back what they have made beyond that, where
+// it is garbage.
+func (r *Runtime) made() int64 {
+	if r.Values == nil {
+		return 0
+	}
+	return r.Values.Bytes()
+}
+
+func (r *Runtime) forget(made int64) {
+	if r.made() > made {
+		_ = r.Values.Set(context.Background(), made) // what is given back is not refused
 	}
 }
 
@@ -129,12 +166,7 @@ func (r *Runtime) room(width int) (room, error) {
 }
 
 // Context is that of the execution, for what is not given one.
-func (r *Runtime) Context() context.Context {
-	if ctx, ok := r.Env.Interrupt.(context.Context); ok {
-		return ctx
-	}
-	return context.Background()
-}
+func (r *Runtime) Context() context.Context { return r.Env.Context() }
 
 func errMemory(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").

@@ -23,7 +23,7 @@ type seriesRows struct {
 func (r *seriesRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.step == nil {
 		r.env.Row = nil
-		step, err := openSeries(r.env, r.series)
+		step, err := openSeries(&r.args, r.series)
 		if err != nil {
 			return nil, false, err
 		}
@@ -56,7 +56,7 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		r.steps, r.row = make([]stepper, len(r.plan.Series)), make([]datum.Datum, r.plan.Width())
 		for i, s := range r.plan.Series {
 			var err error
-			if r.steps[i], err = openSeries(r.env, s); err != nil {
+			if r.steps[i], err = openSeries(&r.args, s); err != nil {
 				return nil, false, err
 			}
 		}
@@ -92,8 +92,10 @@ type stepper = func() (datum.Datum, bool, error)
 
 func ended() (datum.Datum, bool, error) { return datum.Datum{}, false, nil }
 
-func openSeries(env *expr.Env, s *plan.Series) (stepper, error) {
-	args, err := evalRow(env, s.Args, nil)
+// openSeries begins a function's values. held keeps its arguments.
+func openSeries(held *rowValues, s *plan.Series) (stepper, error) {
+	env := held.run.Env
+	args, err := held.eval(s.Args, nil)
 	if err != nil {
 		return nil, err
 	}

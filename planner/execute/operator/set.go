@@ -40,13 +40,15 @@ func (r *Runtime) collect(ctx context.Context, rows Rows, s *plan.Subquery) (*se
 		if err := t.add(ctx, r, row); err != nil {
 			return nil, err
 		}
+		clear(t.key[:cap(t.key)])
+		r.Values.Release()
 	}
 }
 
 func (t *set) add(ctx context.Context, r *Runtime, row []datum.Datum) (err error) {
 	if t.inner != nil {
 		r.Env.Row = row
-		if t.key, err = evalRow(r.Env, t.inner, t.key); err != nil {
+		if t.key, err = r.Env.AppendValues(t.key[:0], t.inner); err != nil {
 			return err
 		}
 		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {
@@ -67,7 +69,7 @@ func (t *set) test(r *Runtime, s *plan.Subquery) (datum.Datum, error) {
 	if t.inner != nil {
 		r.Env.Row = nil
 		var err error
-		if t.key, err = evalRow(r.Env, t.outer, t.key); err != nil {
+		if t.key, err = r.Env.AppendValues(t.key[:0], t.outer); err != nil {
 			return datum.Datum{}, err
 		}
 		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {

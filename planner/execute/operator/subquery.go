@@ -70,7 +70,10 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	}
 	q.params = append(q.params[:0], r.Env.Params...)
 	r.bind(q.params, s, args)
-	return q.set.test(r, s)
+	v, err := q.set.test(r, s)
+	clear(q.params) // they may be the last row's for long
+	clear(q.set.key)
+	return v, err
 }
 
 // ownParams copies the parameters for a part of the plan that gives some other values: partitions may still have what was

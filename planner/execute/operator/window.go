@@ -24,6 +24,7 @@ type windowRows struct {
 	ended  bool          // the input
 	begun  bool
 	width  int // of the input
+	held   rowValues
 	room   room
 	out    []datum.Datum // the row of room
 }
@@ -46,7 +47,7 @@ func (r *Runtime) openWindow(s *plan.Window) (Rows, error) {
 		return nil, err
 	}
 	w := &windowRows{run: r, plan: s, input: input, memory: r.Memory("The window"), states: r.states("The window"),
-		width: s.Input.Width(), room: out, out: out.row}
+		held: rowValues{run: r}, width: s.Input.Width(), room: out, out: out.row}
 	w.part.rows = r.store(&w.memory)
 	return w, nil
 }
@@ -59,6 +60,7 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 	}
+	r.held.release()
 	for r.at == r.part.rows.count {
 		if r.ended && r.ahead == nil {
 			return nil, false, nil
@@ -67,12 +69,17 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 	}
+	made := r.run.made()
 	for i, value := range r.values {
 		if err := r.run.Env.Spend(rowWork); err != nil {
 			return nil, false, err
 		}
 		var err error
 		if r.out[r.width+i], err = value(r.at); err != nil {
+			return nil, false, err
+		}
+		r.run.forget(made)
+		if err := r.held.hold(r.out[r.width+i].MemoryBytes()); err != nil {
 			return nil, false, err
 		}
 	}
@@ -184,6 +191,7 @@ func (r *windowRows) Close() {
 	r.input.Close()
 	r.clear()
 	r.ahead, r.ended = nil, true
+	r.held.release()
 	r.room.memory.Release()
 }
 

@@ -9,10 +9,8 @@ import (
 // windowAggregate computes an aggregate over the frame of each row. Frames of later rows never
 // begin or end earlier, so that most need not be computed anew:
 //   - Where all begin with the partition, rows are added as they come in.
-//   - Where the aggregate can be merged from partial states, the frame is two parts. Of the first
-//     one the states from each of its rows to its end are kept, so that rows can leave in front;
-//     rows come in behind the second one. When the first one is empty the second takes its place.
-//   - Else, and where a frame excludes rows, it is computed from its rows.
+//   - Where the aggregate can be merged from partial states, each span of the frame slides.
+//   - Else it is computed from the frame's rows.
 type windowAggregate struct {
 	run   *Runtime
 	call  *expr.Aggregate
@@ -22,13 +20,18 @@ type windowAggregate struct {
 	known   bool
 	valueOf datum.Datum
 
-	acc    expr.Accumulator // of the rows from the partition's begin, or from middle, to upto
-	upto   int
-	middle int
-	front  [][]datum.Datum // partial states: front[i] is of the rows from middle-1-i to middle
-	memory *Memory         // of all functions of the window
-	size   int64           // of front, or of acc
+	parts  [3]slider // of the spans; the first one also where the frame grows
+	memory *Memory   // of all functions of the window
 	buf    []datum.Datum
+}
+
+// slider is the aggregate of a span in two parts. Of the first one the states from each of its rows to its end are kept, so that
+// rows can leave in front; rows come in behind the second one. When the first one is empty the second takes its place.
+type slider struct {
+	front                 [][]datum.Datum  // partial states: front[i] is of the rows from middle-1-i to middle
+	back                  expr.Accumulator // of the rows from middle to upto
+	middle, upto          int
+	frontBytes, backBytes int64
 }
 
 // value is a windowValue.
@@ -43,12 +46,10 @@ func (w *windowAggregate) value(at int) (datum.Datum, error) {
 	w.known, w.last = true, spans
 	var err error
 	switch {
-	case w.frame.plan.Exclude != plan.ExcludeNothing:
-		w.valueOf, err = w.anew(spans)
-	case w.frame.plan.Start.Kind == plan.UnboundedPreceding:
+	case w.frame.plan.Exclude == plan.ExcludeNothing && w.frame.plan.Start.Kind == plan.UnboundedPreceding:
 		w.valueOf, err = w.growing(spans[0].to)
-	case w.slides() && spans[0].from < spans[0].to:
-		w.valueOf, err = w.sliding(spans[0])
+	case w.slides():
+		w.valueOf, err = w.sliding(spans)
 	default:
 		w.valueOf, err = w.anew(spans)
 	}
@@ -67,10 +68,12 @@ func (w *windowAggregate) anew(spans [3]span) (datum.Datum, error) {
 }
 
 func (w *windowAggregate) add(acc expr.Accumulator, from, to int) (err error) {
-	for ; from < to && err == nil; from++ {
+	for made := w.run.made(); from < to && err == nil; from++ {
+		w.run.forget(made)
 		if err = w.run.Env.Spend(rowWork); err == nil {
 			if w.run.Env.Row, err = w.frame.part.rows.at(from); err == nil {
 				w.buf, err = w.call.Step(acc, w.run.Env, w.buf)
+				clear(w.buf)
 			}
 		}
 	}
@@ -79,24 +82,31 @@ func (w *windowAggregate) add(acc expr.Accumulator, from, to int) (err error) {
 
 // growing adds the rows that have come in.
 func (w *windowAggregate) growing(to int) (datum.Datum, error) {
-	if w.acc == nil {
-		w.acc = w.call.New(w.run.Env)
-	}
-	if err := w.add(w.acc, w.upto, to); err != nil {
+	p := &w.parts[0]
+	if err := w.extend(p, to); err != nil {
 		return datum.Datum{}, err
 	}
-	w.upto = max(w.upto, to)
-	if err := w.hold(int64(w.acc.Size())); err != nil {
-		return datum.Datum{}, err
+	return p.back.Final()
+}
+
+// extend adds rows behind the second part.
+func (w *windowAggregate) extend(p *slider, to int) error {
+	if p.back == nil {
+		p.back = w.call.New(w.run.Env)
 	}
-	return w.acc.Final()
+	from := p.upto
+	p.upto = max(from, to)
+	if err := w.add(p.back, from, to); err != nil {
+		return err
+	}
+	return w.hold(&p.backBytes, int64(p.back.Size()))
 }
 
 // hold counts what is kept beside the partition's rows.
-func (w *windowAggregate) hold(size int64) error {
-	err := w.memory.Need(w.run.Context(), size-w.size)
+func (w *windowAggregate) hold(held *int64, size int64) error {
+	err := w.memory.Need(w.run.Context(), size-*held)
 	if err == nil {
-		w.size = size
+		*held = size
 	}
 	return err
 }
@@ -107,43 +117,53 @@ func (w *windowAggregate) slides() bool {
 	return w.call.PartialWidth() > 0 && !(w.call.Fn.Name == "sum" && w.call.Typ.IsFloat())
 }
 
-func (w *windowAggregate) sliding(s span) (datum.Datum, error) {
-	if w.acc == nil || s.from >= w.middle {
-		if err := w.flip(s); err != nil {
-			return datum.Datum{}, err
+func (w *windowAggregate) sliding(spans [3]span) (datum.Datum, error) {
+	all := w.call.New(w.run.Env)
+	for i, s := range spans {
+		if s.from < s.to {
+			if err := w.slide(&w.parts[i], s, all); err != nil {
+				return datum.Datum{}, err
+			}
 		}
 	}
-	if err := w.add(w.acc, w.upto, s.to); err != nil {
-		return datum.Datum{}, err
-	}
-	w.upto = max(w.upto, s.to)
-	both := w.call.New(w.run.Env)
-	if err := both.Merge(w.front[w.middle-1-s.from]); err != nil {
-		return datum.Datum{}, err
-	}
-	w.buf = w.acc.AppendPartial(w.buf[:0])
-	if err := both.Merge(w.buf); err != nil {
-		return datum.Datum{}, err
-	}
-	return both.Final()
+	return all.Final()
 }
 
-// flip makes the whole frame its first part.
-func (w *windowAggregate) flip(s span) error {
-	w.front, w.middle, w.upto = w.front[:0], s.to, s.to
+// slide moves a slider on to a span that is not empty, and merges its state into an accumulator.
+func (w *windowAggregate) slide(p *slider, s span, into expr.Accumulator) error {
+	if s.from > 0 { // one that begins with the partition needs no first part
+		if s.from >= p.middle {
+			if err := w.flip(p, s); err != nil {
+				return err
+			}
+		}
+		if err := into.Merge(p.front[p.middle-1-s.from]); err != nil {
+			return err
+		}
+	}
+	if err := w.extend(p, s.to); err != nil {
+		return err
+	}
+	w.buf = p.back.AppendPartial(w.buf[:0])
+	return into.Merge(w.buf)
+}
+
+// flip makes the whole span the first part.
+func (w *windowAggregate) flip(p *slider, s span) error {
+	clear(p.front)
+	p.front, p.back, p.middle, p.upto = p.front[:0], nil, s.to, s.to
 	acc, size := w.call.New(w.run.Env), int64(0)
 	for at := s.to - 1; at >= s.from; at-- {
 		if err := w.add(acc, at, at+1); err != nil {
 			return err
 		}
 		state := acc.AppendPartial(nil)
-		if size += RowBytes(state); size > w.size {
-			if err := w.hold(size); err != nil {
+		if size += RowBytes(state); size > p.frontBytes {
+			if err := w.hold(&p.frontBytes, size); err != nil {
 				return err
 			}
 		}
-		w.front = append(w.front, state)
+		p.front = append(p.front, state)
 	}
-	w.acc = w.call.New(w.run.Env)
-	return w.hold(size)
+	return w.hold(&p.frontBytes, size)
 }

@@ -155,3 +155,23 @@ func TestWindowFunctions(t *testing.T) {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 }
+
+// TestExclusionIsLinear: a frame that excludes rows is not computed anew for each row.
+func TestExclusionIsLinear(t *testing.T) {
+	const n = 3000
+	rows := make([][]int, n)
+	for i := range rows {
+		rows[i] = []int{i / 2, 1}
+	}
+	for exclude, want := range map[plan.Exclusion]int{plan.ExcludeCurrentRow: n - 1, plan.ExcludeGroup: n - 2, plan.ExcludeTies: n - 1} {
+		f := plan.Frame{Mode: plan.RangeFrame, Exclude: exclude,
+			Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.UnboundedFollowing}}
+		r := newRuntime(&plan.Plan{})
+		r.Env.LimitWork(20 * n * rowWork)
+		got := run(t, r, &plan.Window{Input: values(rows...), Order: []command.Order{{Column: 0}},
+			Functions: []plan.WindowFunction{{Aggregate: aggregate(t, "sum", column(1)), Frame: f}}})
+		if got[n/2] != fmt.Sprint(n/4, " 1 ", want) {
+			t.Errorf("%s: %s", f.String(), got[n/2])
+		}
+	}
+}
