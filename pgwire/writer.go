@@ -113,7 +113,8 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 	}
 	start := len(w.buf)
 	b := append(w.buf, 'D', 0, 0, 0, 0, byte(len(values)>>8), byte(len(values)))
-	for i, v := range values {
+	for i := range values {
+		v := &values[i]
 		if v.IsNull() {
 			b = append(b, 0xff, 0xff, 0xff, 0xff)
 			continue
@@ -123,7 +124,7 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 		if formatOf(formats, i) == 0 {
 			b = datum.AppendTextLong(b, v, cols[i].Type, f, meter)
 		} else {
-			b = datum.AppendBinaryLong(b, v, cols[i].Type, meter)
+			b = datum.AppendBinaryLong(b, *v, cols[i].Type, meter)
 		}
 		if err := datum.Spent(meter, len(b)-at); err != nil {
 			return err

@@ -128,7 +128,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 			if err != nil {
 				return nil, bind.At(err, a)
 			}
-			written := datum.AppendTextLong(nil, value, types[i], &format, format.Meter)
+			written := datum.AppendTextLong(nil, &value, types[i], &format, format.Meter)
 			if err := datum.Spent(format.Meter, len(written)); err != nil {
 				return nil, err
 			}

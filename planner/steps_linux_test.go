@@ -149,7 +149,7 @@ func (e *encoder) Columns(c []session.Column) error { e.columns, e.f = c, e.form
 func (e *encoder) Row(values []datum.Datum) error {
 	for i, v := range values {
 		room, _ := turns.Grow(e.stop, []byte{}, int(v.LeastBytes()))
-		text := datum.AppendTextLong(room, v, e.columns[i].Type, e.f, e.f.Meter)
+		text := datum.AppendTextLong(room, &v, e.columns[i].Type, e.f, e.f.Meter)
 		if err := datum.Spent(e.f.Meter, len(text)); err != nil {
 			return err
 		}

@@ -143,7 +143,7 @@ func failingRow(t *catalog.Table, env *expr.Env) string {
 			continue
 		}
 		start := len(b)
-		b = datum.AppendTextLong(b, env.Row[i], c.Type, env.Format, env)
+		b = datum.AppendTextLong(b, &env.Row[i], c.Type, env.Format, env)
 		if end := start + maxValueText; len(b) > end {
 			for end > start && !utf8.RuneStart(b[end]) {
 				end--

@@ -65,7 +65,7 @@ func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Forma
 			continue
 		}
 		start := len(dst)
-		dst = quoteElement(AppendTextLong(dst, e, elem, f, m), start, m)
+		dst = quoteElement(AppendTextLong(dst, &e, elem, f, m), start, m)
 	}
 	return append(dst, '}')
 }

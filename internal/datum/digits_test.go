@@ -1,31 +1,29 @@
 package datum
 
 import (
-	"math/big"
-	"strings"
+	"math"
+	"strconv"
 	"testing"
 
 	"github.com/cockroachdb/apd/v3"
 )
 
-// TestLongDigits: a long number is read in parts, and is the same.
-func TestLongDigits(t *testing.T) {
-	all := "1" + strings.Repeat("9081726354", 15_000)
-	for _, n := range []int{chunkDigits, chunkDigits + 1, 2*chunkDigits - 1, 2 * chunkDigits, 2*chunkDigits + 1, 7 * chunkDigits, MaxNumericDigits + MaxNumericScale} {
-		for _, digits := range []string{all[:n], strings.Repeat("9", n), "1" + strings.Repeat("0", n-1)} {
-			want, _ := new(big.Int).SetString(digits, 10)
-			var got apd.BigInt
-			if !setCoeff(&got, digits, nil) || got.MathBigInt().Cmp(want) != 0 {
-				t.Errorf("%d digits, %.3s...: another number", n, digits)
+// Numbers around each power of two and of ten are written as strconv and apd write them.
+func TestDigits(t *testing.T) {
+	edges := append([]int64{math.MinInt64, math.MaxInt64}, powersOfTen[:]...)
+	for i := range 63 {
+		edges = append(edges, 1<<i)
+	}
+	for _, edge := range edges {
+		for _, v := range []int64{edge - 1, edge, edge + 1, 1 - edge, -edge} {
+			if got := string(appendIntText([]byte("x"), v)); got != "x"+strconv.FormatInt(v, 10) {
+				t.Errorf("%d is written as %s", v, got)
+			}
+			for scale := range 23 {
+				if got, want := AppendText(nil, NewSmallNumeric(v, scale), Numeric, nil), apd.New(v, int32(-scale)).Text('f'); string(got) != want {
+					t.Errorf("%s is written as %s", want, got)
+				}
 			}
 		}
-	}
-}
-
-func BenchmarkLongDigits(b *testing.B) {
-	digits := strings.Repeat("7", 100_000)
-	for b.Loop() {
-		var c apd.BigInt
-		setCoeff(&c, digits, nil)
 	}
 }

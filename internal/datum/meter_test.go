@@ -46,7 +46,7 @@ func TestLongValuesCanBeEnded(t *testing.T) {
 		return func(m Meter) error { _, err := ParseText(s, t, &Format{Meter: m}); return err }
 	}
 	write := func(d Datum, t Type, f *Format) func(Meter) error {
-		return func(m Meter) error { return Spent(m, len(AppendTextLong(nil, d, t, f, m))) }
+		return func(m Meter) error { return Spent(m, len(AppendTextLong(nil, &d, t, f, m))) }
 	}
 	binary := AppendBinary(nil, numbers, Int8Array)
 	for name, work := range map[string]func(Meter) error{
@@ -153,7 +153,7 @@ func TestLongNumbersCanBeEnded(t *testing.T) {
 	text := "-7" + strings.Repeat("0", MaxNumericDigits-1) + "." + strings.Repeat("3", MaxNumericScale)
 	read, written := &impatient{patience: 1 << 30}, &impatient{patience: 1 << 30}
 	d, err := ParseText(text, Numeric, &Format{Meter: read})
-	if err != nil || string(AppendTextLong(nil, d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
+	if err != nil || string(AppendTextLong(nil, &d, Numeric, nil, written)) != text || read.asked < 3 || written.asked < 2 {
 		t.Errorf("the meters were told %d and %d times; error: %v", read.asked, written.asked, err)
 	}
 	if _, err := ParseText(text, Numeric, &Format{Meter: &impatient{}}); !errors.Is(err, context.Canceled) {

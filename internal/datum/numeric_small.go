@@ -44,10 +44,7 @@ func scaleUp(n int64, digits int) (int64, bool) {
 	if digits > 18 {
 		return 0, n == 0
 	}
-	p := int64(1)
-	for range digits {
-		p *= 10
-	}
+	p := powersOfTen[digits]
 	return n * p, n <= math.MaxInt64/p && n >= -math.MaxInt64/p
 }
 

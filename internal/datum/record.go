@@ -83,7 +83,7 @@ func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 			continue
 		}
 		start := len(dst)
-		dst = AppendTextLong(dst, v, t.Types[i], f, m)
+		dst = AppendTextLong(dst, &v, t.Types[i], f, m)
 		if text := string(dst[start:]); QuotesField(text) || text == "" {
 			dst = quote(dst, start, '"', m)
 		}

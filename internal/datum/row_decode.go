@@ -97,6 +97,16 @@ func decodeDatum(d *Datum, b []byte, how decoding) (rest []byte, err error) {
 	case tagInterval:
 		*d, b, err = decodeInterval(b)
 		return b, err
+	case tagText, tagNumeric:
+		if len(b) == 0 || b[0] >= 0x80 || int(b[0]) >= len(b) { // their size is not one byte
+			break
+		}
+		payload, rest := b[1:1+b[0]], b[1+b[0]:]
+		if tag == tagNumeric {
+			return rest, decodeNumeric(d, payload)
+		}
+		*d = Datum{kind: KindText, s: how.text(payload)}
+		return rest, nil
 	}
 	*d, b, err = decodeSized(nil, tag, b, how)
 	return b, err
@@ -154,7 +164,8 @@ func decodeSized(stop turns.Stopper, tag byte, b []byte, how decoding) (Datum, [
 	case tagJSONB:
 		return NewJSONB(how.text(payload)), rest, nil
 	case tagNumeric:
-		d, err := decodeNumeric(payload)
+		var d Datum
+		err := decodeNumeric(&d, payload)
 		return d, rest, err
 	case tagChar:
 		blanks, n := binary.Varint(payload)
@@ -181,39 +192,43 @@ func decodeSized(stop turns.Stopper, tag byte, b []byte, how decoding) (Datum, [
 	return Datum{}, nil, malformed("unknown kind of value")
 }
 
-func decodeNumeric(b []byte) (Datum, error) {
+func decodeNumeric(d *Datum, b []byte) error {
 	if len(b) == 0 {
-		return Datum{}, malformed("not a numeric")
+		return malformed("not a numeric")
 	}
 	form := b[0]
 	switch form {
 	case formNaN:
-		return NewNumeric(&apd.Decimal{Form: apd.NaN}), nil
+		*d = NewNumeric(&apd.Decimal{Form: apd.NaN})
+		return nil
 	case formInfinity, formMinusInfinity:
-		return NewNumeric(&apd.Decimal{Form: apd.Infinite, Negative: form == formMinusInfinity}), nil
+		*d = NewNumeric(&apd.Decimal{Form: apd.Infinite, Negative: form == formMinusInfinity})
+		return nil
 	case formPositive, formNegative:
 	default:
-		return Datum{}, malformed("form of a numeric")
+		return malformed("form of a numeric")
 	}
 	scale, n := binary.Uvarint(b[1:])
 	if n <= 0 || scale > MaxNumericScale {
-		return Datum{}, malformed("scale of a numeric")
+		return malformed("scale of a numeric")
 	}
 	coeff := b[1+n:]
 	if v, ok := smallCoefficient(coeff); ok {
 		if form == formNegative {
 			v = -v
 		}
-		return NewSmallNumeric(v, int(scale)), nil
+		*d = Datum{kind: KindNumeric, n: v, m: int64(scale)}
+		return nil
 	}
 	x := &extra{}
 	x.dec.Coeff.SetBytes(coeff)
 	x.dec.Exponent = -int32(scale)
 	x.dec.Negative = form == formNegative && x.dec.Coeff.Sign() != 0
 	if CheckNumeric(&x.dec) != nil {
-		return Datum{}, malformed("numeric is too large")
+		return malformed("numeric is too large")
 	}
-	return numericOf(x), nil
+	*d = numericOf(x)
+	return nil
 }
 
 // smallCoefficient reads a big endian number; false if it needs more than 63 bits.

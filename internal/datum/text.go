@@ -9,8 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/cockroachdb/apd/v3"
-
 	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/turns"
@@ -31,11 +29,11 @@ func TextOf(d Datum, t Type, f *Format) string {
 // For NULL it appends nothing: the caller tells NULL from an empty text. f may
 // be nil.
 func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
-	return AppendTextLong(dst, d, t, f, nil)
+	return AppendTextLong(dst, &d, t, f, nil)
 }
 
 // AppendTextLong is AppendText for values that may be long; see Spent.
-func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
+func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 	switch d.kind {
 	case KindBool:
 		if d.n != 0 {
@@ -44,21 +42,26 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 		return append(dst, 'f')
 	case KindInt:
 		if t.IsOIDAlias() {
-			return appendOIDAlias(dst, d, t, f)
+			return appendOIDAlias(dst, *d, t, f)
 		}
-		return strconv.AppendInt(dst, d.n, 10)
+		return appendIntText(dst, d.n)
 	case KindFloat:
 		return appendFloat(dst, d.Float(), t.OID == Float4.OID, f)
 	case KindNumeric:
-		var buf apd.Decimal
-		return appendNumericText(dst, d.decimal(&buf), m)
+		if d.x == nil {
+			return appendSmallNumeric(dst, d.n, int(d.m))
+		}
+		return appendNumericText(dst, &d.x.dec, m)
 	case KindText:
-		return appendChars(dst, &d, t, m)
+		if len(d.s) < meterBytes && t.OID != Char.OID {
+			return append(dst, d.s...)
+		}
+		return appendChars(dst, d, t, m)
 	case KindJSON, KindJSONB, KindEnum, KindCIText:
 		return appendLong(dst, d.s, m)
 	case KindBytes:
 		if t.isNetwork() {
-			return appendNetwork(dst, d, t)
+			return appendNetwork(dst, *d, t)
 		}
 		if t.OID == TID.OID {
 			return appendTID(dst, d.s)
@@ -67,7 +70,7 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 			return appendLong(dst, d.s, m)
 		}
 		if t.OID == TimeTZ.OID {
-			return appendTimeTZ(dst, d)
+			return appendTimeTZ(dst, *d)
 		}
 		return appendBytea(dst, d.s, f, m)
 	case KindUUID:
@@ -88,7 +91,7 @@ func AppendTextLong(dst []byte, d Datum, t Type, f *Format, m Meter) []byte {
 		}
 		return appendArrayText(dst, &d.x.arr, t, f, m)
 	case KindRecord:
-		return appendRecordText(dst, d, f, m)
+		return appendRecordText(dst, *d, f, m)
 	}
 	return dst
 }

@@ -88,7 +88,7 @@ func (w *writer) value(v datum.Datum, t datum.Type) {
 	case v.Kind() == datum.KindRecord:
 		w.record(v)
 	case v.Kind() == datum.KindNumeric:
-		w.write(string(datum.AppendTextLong(nil, v, t, w.env.Format, w.env)))
+		w.write(string(datum.AppendTextLong(nil, &v, t, w.env.Format, w.env)))
 	default:
 		w.write(datum.TextOf(v, t, w.env.Format))
 	}

@@ -52,7 +52,8 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 	if w.Binary {
 		return w.appendBinary(b, row)
 	}
-	for i, v := range row {
+	for i := range row {
+		v := &row[i]
 		if i > 0 {
 			b = append(b, w.Delimiter)
 		}

@@ -144,7 +144,7 @@ func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 	}
 	names, texts := make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextLong(nil, values[i], t.Columns[c].Type, e.env.Format, &e.env))
+		names[i], texts[i] = t.Columns[c].Name, string(datum.AppendTextLong(nil, &values[i], t.Columns[c].Type, e.env.Format, &e.env))
 	}
 	return command.KeyText(names, texts)
 }
