@@ -2,6 +2,7 @@ package datum
 
 import (
 	"math"
+	"strconv"
 
 	"github.com/cockroachdb/apd/v3"
 )
@@ -46,6 +47,24 @@ func scaleUp(n int64, digits int) (int64, bool) {
 	}
 	p := powersOfTen[digits]
 	return n * p, n <= math.MaxInt64/p && n >= -math.MaxInt64/p
+}
+
+var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18}
+
+// appendSmallNumeric appends the text of coef / 10^scale, where scale is one of powersOfTen.
+func appendSmallNumeric(dst []byte, coef int64, scale int) []byte {
+	if scale == 0 {
+		return strconv.AppendInt(dst, coef, 10)
+	}
+	if coef < 0 {
+		dst, coef = append(dst, '-'), -coef
+	}
+	one := powersOfTen[scale]
+	dst = strconv.AppendInt(dst, coef/one, 10)
+	point := len(dst)
+	dst = strconv.AppendInt(dst, one+coef%one, 10) // behind a 1 the fraction keeps its zeros
+	dst[point] = '.'
+	return dst
 }
 
 // numericOf makes a numeric of a decimal that has the form of setNumeric.

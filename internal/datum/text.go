@@ -9,7 +9,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/cockroachdb/apd/v3"
 	"github.com/ssmr/ssmr/internal/jsonpath"
+
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/turns"
 )
@@ -44,14 +46,15 @@ func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 		if t.IsOIDAlias() {
 			return appendOIDAlias(dst, *d, t, f)
 		}
-		return appendIntText(dst, d.n)
+		return strconv.AppendInt(dst, d.n, 10)
 	case KindFloat:
 		return appendFloat(dst, d.Float(), t.OID == Float4.OID, f)
 	case KindNumeric:
-		if d.x == nil {
+		if d.x == nil && d.m < int64(len(powersOfTen)) {
 			return appendSmallNumeric(dst, d.n, int(d.m))
 		}
-		return appendNumericText(dst, &d.x.dec, m)
+		var buf apd.Decimal
+		return appendNumericText(dst, d.decimal(&buf), m)
 	case KindText:
 		if len(d.s) < meterBytes && t.OID != Char.OID {
 			return append(dst, d.s...)

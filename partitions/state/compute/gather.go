@@ -16,6 +16,7 @@ type Gatherer struct {
 	chunk    int      // bytes of the rows that are sent together
 	Rows     [][]byte // to be sent
 	Bytes    int      // of rows
+	taken    int      // rows of the last chunk, until there is room for the next
 	limit    int64    // rows still wanted; negative: all
 	bound    int      // bytes that may be gathered
 
@@ -93,6 +94,9 @@ func (g *Gatherer) Send(row []byte) {
 	if len(g.Rows) == 1 && g.limit > 1 { // more are likely to follow
 		g.Rows = slices.Grow(g.Rows, int(min(g.limit, 64)))
 	}
+	if g.taken > 0 { // a chunk has about as many as the one before
+		g.Rows, g.taken = slices.Grow(g.Rows, g.taken+g.taken/8), 0
+	}
 	g.Rows = append(g.Rows, row)
 	g.Bytes += len(row)
 }
@@ -125,7 +129,7 @@ func (g *Gatherer) Take() [][]byte {
 	if len(g.Rows) == 0 {
 		g.Rows = nil
 	}
-	g.Bytes -= size
+	g.Bytes, g.taken = g.Bytes-size, n
 	return rows
 }
 

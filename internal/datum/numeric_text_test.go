@@ -2,23 +2,19 @@ package datum
 
 import (
 	"math"
-	"strconv"
 	"testing"
 
 	"github.com/cockroachdb/apd/v3"
 )
 
-// Numbers around each power of two and of ten are written as strconv and apd write them.
-func TestDigits(t *testing.T) {
+// Numbers around each power of two and of ten are written as apd writes them.
+func TestSmallNumericText(t *testing.T) {
 	edges := append([]int64{math.MinInt64, math.MaxInt64}, powersOfTen[:]...)
 	for i := range 63 {
 		edges = append(edges, 1<<i)
 	}
 	for _, edge := range edges {
 		for _, v := range []int64{edge - 1, edge, edge + 1, 1 - edge, -edge} {
-			if got := string(appendIntText([]byte("x"), v)); got != "x"+strconv.FormatInt(v, 10) {
-				t.Errorf("%d is written as %s", v, got)
-			}
 			for scale := range 23 {
 				if got, want := AppendText(nil, NewSmallNumeric(v, scale), Numeric, nil), apd.New(v, int32(-scale)).Text('f'); string(got) != want {
 					t.Errorf("%s is written as %s", want, got)
