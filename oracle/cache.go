@@ -83,6 +83,8 @@ type Cache struct {
 	redirects atomic.Int64
 	updates   atomic.Int64
 	heard     atomic.Int64 // when the oracle was last heard of, by steadyNow
+	// installed is the newest version of the catalog that AwaitInstalled has waited for.
+	installed atomic.Uint64
 }
 
 // located is the oracle's answer for an id: as of a state at least as new as clock.

@@ -49,6 +49,21 @@ func (c *Cache) Current(ctx context.Context) error {
 // live: it does not wait for others that change the catalog.
 func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
 
+// AwaitInstalled returns when all partitions have the descriptors of Catalog: those of a transaction are public before that.
+// It asks once for each version of the catalog, and gives up after a second: the partition that is missing may not be needed.
+func (c *Cache) AwaitInstalled(ctx context.Context) {
+	version := c.Catalog().Version
+	if c.installed.Load() >= version {
+		return
+	}
+	bounded, cancel := context.WithTimeout(ctx, holdFor)
+	defer cancel()
+	_, _ = c.client.call(bounded, methodInstalled, nil)
+	if ctx.Err() == nil {
+		c.installed.Store(version) // an older one over a newer one costs a call
+	}
+}
+
 func (c *Cache) askCatalog(ctx context.Context, items []struct{}) ([]struct{}, error) {
 	asked := steadyNow()
 	err := c.fetchCatalog(ctx, false)

@@ -2,8 +2,10 @@ package oracle
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -411,5 +413,43 @@ func TestDraftBesideOtherChanges(t *testing.T) {
 		if o.group.machine.Snapshot().Schema(name) == nil {
 			t.Errorf("schema %s is gone", name)
 		}
+	}
+}
+
+// What a transaction has made is public before partitions have it. A node can wait for them, once for each catalog.
+func TestAwaitInstalled(t *testing.T) {
+	o := startOracle(t)
+	d := o.newDraft(1)
+	made, _, err := d.CreateTable(o.ctx(), tableSpec("t", true))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var reachable atomic.Bool
+	o.partitions.mu.Lock()
+	o.partitions.before = func(p object.PartitionID, _ command.Body) error {
+		if p == 2 && !reachable.Load() {
+			return errors.New("no answer")
+		}
+		return nil
+	}
+	o.partitions.mu.Unlock()
+	if _, err := d.Prepare(o.ctx(), true); err != nil {
+		t.Fatal(err)
+	}
+	short, cancel := context.WithTimeout(o.ctx(), 20*time.Millisecond)
+	defer cancel()
+	if o.cache.AwaitInstalled(short); o.cache.installed.Load() >= o.cache.Catalog().Version {
+		t.Fatal("it has not waited for partition 2")
+	}
+	reachable.Store(true)
+	o.cache.AwaitInstalled(o.ctx())
+	if o.cache.installed.Load() != o.cache.Catalog().Version {
+		t.Error("it would ask again")
+	}
+	eventually(t, "nothing is left to wait for", func() bool { return len(o.group.machine.installing()) == 0 })
+	o.partitions.mu.Lock()
+	defer o.partitions.mu.Unlock()
+	if o.partitions.all[2].tables[made.ID] == nil {
+		t.Error("partition 2 does not have the table")
 	}
 }

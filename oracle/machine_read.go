@@ -28,6 +28,18 @@ func (m *Machine) slotsInstalled() bool {
 	return m.st.Initialised
 }
 
+// installing returns the jobs that give partitions descriptors by which statements are planned already.
+func (m *Machine) installing() (jobs []uint64) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for id, j := range m.st.jobs {
+		if j.Phase == phaseInstall && j.Kind != jobHold && (j.Table != nil || len(j.New) > 0) {
+			jobs = append(jobs, id)
+		}
+	}
+	return jobs
+}
+
 func (m *Machine) requestOf(id RequestID) (r request, known bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -30,6 +30,7 @@ const (
 	methodAwait
 	methodPlaces
 	methodCancelMoves
+	methodInstalled
 )
 
 // streamUpdates is the stream of updates that nodes subscribe to.

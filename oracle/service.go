@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -107,7 +108,7 @@ func NewService(cfg ServiceConfig, machine *Machine, group Group, partitions Par
 		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
 		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
 		methodHistory: s.handleHistory, methodConclude: s.handleConclude, methodRenew: s.handleRenew, methodAwait: s.handleAwait, methodPlaces: s.handlePlaces,
-		methodCancelMoves: s.handleCancelMoves,
+		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled,
 	} {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 			return h(ctx, req)
@@ -313,6 +314,25 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 			return askAgain, err
 		}
 	}
+}
+
+// handleInstalled waits, within bounds, until all partitions have the descriptors that were public when it was called.
+func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error) {
+	deadline := time.NewTimer(holdFor)
+	defer deadline.Stop()
+	changed := s.machine.changed.wait()
+	var jobs []uint64
+	err := s.group.Read(ctx, func() error {
+		jobs = s.machine.installing()
+		return nil
+	})
+	for done := false; err == nil && !done && len(jobs) > 0; {
+		done, err = s.await(ctx, changed, deadline.C)
+		changed = s.machine.changed.wait()
+		now := s.machine.installing()
+		jobs = slices.DeleteFunc(jobs, func(id uint64) bool { return !slices.Contains(now, id) })
+	}
+	return nil, err
 }
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {

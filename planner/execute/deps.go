@@ -58,6 +58,9 @@ type Catalog interface {
 	// Current is Refresh where the node has not heard of the oracle for some seconds:
 	// so long may a role do on it what another node has forbidden.
 	Current(ctx context.Context) error
+	// AwaitInstalled waits, for a short time at most, until all partitions have the descriptors of Catalog.
+	// It costs nothing while that has not changed.
+	AwaitInstalled(ctx context.Context)
 }
 
 // Directory says where objects live: the node's cache, and behind it the oracle.

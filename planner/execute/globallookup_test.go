@@ -169,3 +169,24 @@ func TestGlobalIndexOfQueue(t *testing.T) {
 		}
 	}
 }
+
+// TestDescriptorOnItsWay guards that a query does not fail, when it has given out rows, for a partition that had not heard of a
+// new index when its snapshot was taken.
+func TestDescriptorOnItsWay(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE g (b int UNIQUE)")
+	f.run("INSERT INTO g SELECT -id FROM t") // all partitions have the entries' descriptor now
+	entries := f.w.Catalog().Relation("public", "g").EntryTables(nil)[0]
+	const sql = "SELECT 1 FROM t WHERE NOT EXISTS (SELECT FROM g WHERE g.b = t.id LIMIT 1 OFFSET 1)"
+	for p := object.PartitionID(1); p <= 4; p++ {
+		f.w.Delay(p, entries)
+		if rows, _, err := f.rows(t.Context(), sql); err != nil || len(rows) != 200 {
+			t.Errorf("partition %d is late: %d rows, and %v", p, len(rows), err)
+		}
+	}
+	f.w.Delay(1, entries)
+	tx := f.x.Begin(execute.TransactionOptions{ReadOnly: true})
+	defer tx.Rollback()
+	f.must(tx, "SELECT count(*) FROM t")
+	f.must(tx, sql)
+}

@@ -124,8 +124,10 @@ func (x *Executor) evaluate(ctx context.Context, from Snapshot, p object.Partiti
 	}
 }
 
-// snapshot pins partitions.
+// snapshot pins partitions, when they have the descriptors that statements are planned by: a pinned state cannot be given one,
+// and a query that has given out rows cannot start over.
 func (x *Executor) snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error) {
+	x.deps.Catalog.AwaitInstalled(ctx)
 	s, err := x.deps.Partitions.Snapshot(ctx, parts)
 	if err != nil {
 		return nil, lost(ctx, err)

@@ -51,9 +51,10 @@ type World struct {
 	history    map[object.ID][]catalog.Placed
 	moves      []catalog.Move
 	released   []object.ID
-	last       uint64 // transaction
-	snapshots  int    // that are open
-	compared   int    // objects
+	delayed    []func() // see Delay
+	last       uint64   // transaction
+	snapshots  int      // that are open
+	compared   int      // objects
 
 	locks locks.Table
 }
@@ -146,6 +147,24 @@ func (w *World) RefreshPlaces(ctx context.Context) error { return w.Refresh(ctx)
 
 // Current does nothing: Lag says how old the node's copy may be.
 func (*World) Current(context.Context) error { return nil }
+
+// AwaitInstalled gives partitions the descriptors that Delay has kept from them.
+func (w *World) AwaitInstalled(context.Context) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, install := range w.delayed {
+		install()
+	}
+	w.delayed = nil
+}
+
+// Delay takes a descriptor from a partition, until somebody waits for it.
+func (w *World) Delay(p object.PartitionID, t *catalog.Table) {
+	w.Forget(p, t.ID)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.delayed = append(w.delayed, func() { w.partition(p).tables[t.ID] = t })
+}
 
 // Lag keeps the node's copy of the catalog from following by itself.
 func (w *World) Lag(lag bool) {
