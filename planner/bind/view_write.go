@@ -179,6 +179,9 @@ func (w *written) condition(s *ast.Select) error {
 		if w.verb == "delete from" {
 			continue
 		}
+		if readsSystemColumn(c.Cond, w.table) { // a row has none before it is written
+			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
+		}
 		if asksPerRow(c.Cond) {
 			w.asks = true
 			b.repeats(c.Cond) // the statement's condition has them, too
@@ -186,6 +189,18 @@ func (w *written) condition(s *ast.Select) error {
 		w.checks = append(w.checks, c)
 	}
 	return nil
+}
+
+// readsSystemColumn reports whether a condition on a row of a table, which begins at 0, reads more than the table's own columns.
+func readsSystemColumn(x expr.Expr, t *catalog.Table) bool {
+	read := map[int]bool{}
+	expr.Columns(x, read)
+	for i := range catalog.SystemColumns {
+		if read[len(t.Columns)+i] {
+			return true
+		}
+	}
+	return false
 }
 
 // checkable is the condition x of a view as partitions can check it, where CHECK OPTION may want that: its subqueries
@@ -290,13 +305,13 @@ func (w *written) asOwner(fn func() error) error {
 	return fn()
 }
 
-// ViewWritable are the columns of a new view that can be written.
-func (b *Binder) ViewWritable(v *catalog.Table) []int {
+// ViewWritable are the columns of a new view that can be written. The error says why there are none.
+func (b *Binder) ViewWritable(v *catalog.Table) ([]int, error) {
 	needs, nodes := b.needs, b.optimizer.Expressions()
 	defer func() { b.needs = needs; b.optimizer.Forget(nodes) }()
 	w, err := b.openView(v, &ast.Table{Name: ast.TableName{Name: v.Name}}, "insert into", func(t *catalog.Table) logical.ColumnID { return 0 })
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	var list []int
 	for i, c := range w.views[0].columns {
@@ -304,5 +319,5 @@ func (b *Binder) ViewWritable(v *catalog.Table) []int {
 			list = append(list, i)
 		}
 	}
-	return list
+	return list, nil
 }

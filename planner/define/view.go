@@ -225,11 +225,14 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 
 // setWritable finds out whether a new view can be written through.
 func (b *binder) setWritable(t *catalog.Table) error {
-	t.View.Writable = b.ViewWritable(t)
-	if t.View.Writable == nil && t.View.Check != catalog.NoCheck {
-		return pgerror.New(pgerror.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views")
+	var err error
+	if t.View.Writable, err = b.ViewWritable(t); t.View.Writable != nil || t.View.Check == catalog.NoCheck {
+		return nil
 	}
-	return nil
+	if e := pgerror.As(err); e != nil && e.Code == pgerror.FeatureNotSupported {
+		return err
+	}
+	return pgerror.New(pgerror.FeatureNotSupported, "WITH CHECK OPTION is supported only on automatically updatable views")
 }
 
 // altered finds what an ALTER TABLE or ALTER VIEW changes, which must be able to do all of it.
