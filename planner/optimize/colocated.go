@@ -363,6 +363,7 @@ func (c *chain) scan() (*plan.Scan, error) {
 			return nil, err
 		}
 		scan.Joined, scan.Program.Joins = append(scan.Joined, l.table), append(scan.Program.Joins, l.join)
+		scan.Aliases = append(scan.Aliases, l.rel.(*logical.Table).Alias)
 	}
 	return scan, nil
 }

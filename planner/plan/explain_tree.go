@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
@@ -357,7 +356,7 @@ func (x *explainer) scan(s *Scan) *node {
 		n.kind, n.title = "Index Only Scan", "Index Only"+strings.TrimPrefix(n.title, "Index")
 	}
 	for i := range p.Joins {
-		n = x.joinedThere(n, s.Joined[i], &p.Joins[i])
+		n = x.joinedThere(n, &Access{Table: s.Joined[i], Alias: s.Aliases[i], All: true}, &p.Joins[i])
 	}
 	x.estimated(n, s)
 	if len(p.GroupBy)+len(p.Aggregates) > 0 {
@@ -393,8 +392,8 @@ func (x *explainer) scan(s *Scan) *node {
 }
 
 // joinedThere is a join that each partition does of its part.
-func (x *explainer) joinedThere(left *node, t *catalog.Table, j *command.Join) *node {
-	right := x.find(&Access{Table: t, All: true}, &Program{Program: command.Program{Filter: j.Filter}}, false)
+func (x *explainer) joinedThere(left *node, a *Access, j *command.Join) *node {
+	right := x.find(a, &Program{Program: command.Program{Filter: j.Filter}}, false)
 	n := over("Hash Join", nil, left, right).works(left.rows, false)
 	n.rows = max(left.rows, right.rows)
 	if len(j.Left) > 0 {

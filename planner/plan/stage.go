@@ -47,6 +47,8 @@ type Scan struct {
 	Draft bool
 	// Joined are the tables of Program.Joins. Their columns, and system columns, follow in the row.
 	Joined []*catalog.Table
+	// Aliases are what the statement calls them, as in Access.
+	Aliases []string
 	// Filters are the parameters of Program that joins above give a value: see KeyFilter. They may stay NULL.
 	Filters []*expr.Param
 	// Short says that few objects were looked at when key ranges were read last: a hint for who reads them next.
