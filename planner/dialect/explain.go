@@ -20,7 +20,7 @@ func (p *parser) explain() (ast.Statement, error) {
 	var err error
 	switch {
 	case p.atQueryStatement():
-		e.Statement, err = p.queryStatement()
+		e.Statement, err = p.statement()
 	case p.atWord("move") && p.movesObjects():
 		e.Statement, err = p.move()
 	case p.atWord("execute"):
@@ -32,16 +32,8 @@ func (p *parser) explain() (ast.Statement, error) {
 		}
 	case p.atWord("create"):
 		e.Statement, err = p.create()
-		switch s := e.Statement.(type) {
-		case *ast.CreateTableAs:
-			e.Statement = s.Query
-			if s.Execute != nil {
-				e.Statement = s.Execute
-			}
-			if e.Analyze {
-				e.Statement = &ast.Unsupported{Pos: s.Pos, What: "EXPLAIN ANALYZE of CREATE TABLE AS"}
-			}
-		case *ast.Unsupported:
+		switch e.Statement.(type) {
+		case *ast.CreateTableAs, *ast.Unsupported:
 		default:
 			if err == nil {
 				return nil, p.syntaxError()
@@ -49,6 +41,15 @@ func (p *parser) explain() (ast.Statement, error) {
 		}
 	default:
 		return nil, p.syntaxError()
+	}
+	if s, ok := e.Statement.(*ast.CreateTableAs); ok {
+		e.Statement = s.Query
+		if s.Execute != nil {
+			e.Statement = s.Execute
+		}
+		if e.Analyze {
+			e.Statement = &ast.Unsupported{Pos: s.Pos, What: "EXPLAIN ANALYZE of CREATE TABLE AS"}
+		}
 	}
 	return e, err
 }
