@@ -93,7 +93,7 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 			return nil, err
 		}
 		for i, arg := range args {
-			if fills(arg.Type(), a.Args[i].Type()) && Equal(arg, o.Expr) {
+			if (distinct || fills(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
 				o.Expr = a.Args[i] // DISTINCT wants the same
 			}
 		}

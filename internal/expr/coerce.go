@@ -217,7 +217,7 @@ func common(types []datum.Type) (t, a, b datum.Type) {
 	if t == datum.Unknown {
 		t = datum.Text
 	}
-	if !same {
+	if !same && !t.Is(datum.Record) && !t.Is(datum.RecordArray) { // rows keep their fields beside NULL
 		t.Mod = -1
 	}
 	return t, a, b

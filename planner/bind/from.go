@@ -19,6 +19,7 @@ type source struct {
 	rows    logical.Relation
 	tables  []*logical.Table // in the order of their columns
 	nothing bool             // no FROM
+	working bool             // it has the reference of a recursive query to itself
 	barred  []*relation      // that LATERAL items cannot refer to at the moment
 }
 

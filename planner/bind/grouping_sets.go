@@ -160,15 +160,27 @@ func (sel *selection) inAllSets(group int) bool {
 
 // grouping binds GROUPING(...): what stands for it is a column until the sets are known.
 func (b *Binder) grouping(e *ast.Grouping, p *Clause) (expr.Expr, error) {
-	if p.aggregates == nil {
-		return nil, pgerror.New(pgerror.GroupingError, "grouping operations are not allowed in %s", p.Name).At(e.Position())
-	}
 	if len(e.Args) > maxGroupingArgs {
 		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", maxGroupingArgs+1).At(e.Position())
 	}
+	known := p.Scope.captured()
 	args, err := b.exprs(e.Args, &Clause{Name: "GROUPING", Scope: p.Scope})
 	if err != nil {
 		return nil, err
+	}
+	if out := p.Scope.outer(); out != nil && ofOuterRows(args) {
+		p.Scope.forget(known)
+		x, err := b.grouping(e, p.Scope.level.outer)
+		if err != nil {
+			return nil, err
+		}
+		return b.lift(x, out, p.Scope)
+	}
+	if p.inside {
+		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot be nested").At(e.Position())
+	}
+	if p.aggregates == nil {
+		return nil, pgerror.New(pgerror.GroupingError, "grouping operations are not allowed in %s", p.Name).At(e.Position())
 	}
 	g := p.aggregates
 	g.groupings = append(g.groupings, grouping{args, e})

@@ -258,6 +258,13 @@ func (n *inserter) count(values int, at func(i int) int) error {
 			At(n.stmt.Columns[values].Position())
 	}
 	n.targets = n.targets[:values]
+	if n.stmt.Columns == nil && len(n.target.views) > 0 { // a view may show a column twice
+		for i, c := range n.targets {
+			if c >= 0 && slices.Contains(n.targets[:i], c) {
+				return pgerror.New(pgerror.SyntaxError, "multiple assignments to same column %q", n.table.Columns[c].Name)
+			}
+		}
+	}
 	if at := slices.Index(n.targets, -1); at >= 0 {
 		return n.target.fixed(int(viewColumns(n.target.views[0].view, 0)[at].attr) - 1)
 	}

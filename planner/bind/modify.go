@@ -343,10 +343,15 @@ func (a *assigner) assignments(list []ast.Assignment) error {
 			}
 			continue
 		}
-		values := []ast.Expr{s.Value}
+		values, bound := []ast.Expr{s.Value}, make([]expr.Expr, len(s.Columns))
 		if s.Multi {
 			row, ok := s.Value.(*ast.Row)
 			switch {
+			case ok && slices.ContainsFunc(row.Args, isStar):
+				var err error
+				if bound, values, err = a.binder.fieldList(row.Args, a.place); err != nil {
+					return err
+				}
 			case ok:
 				values = row.Args
 			case len(s.Columns) != 1:
@@ -363,7 +368,7 @@ func (a *assigner) assignments(list []ast.Assignment) error {
 			return pgerror.New(pgerror.SyntaxError, "number of columns does not match number of values").At(s.Value.Position())
 		}
 		for i, name := range s.Columns {
-			if err := a.assignment(name, values[i]); err != nil {
+			if err := a.assignment(name, values[i], bound[i]); err != nil {
 				return err
 			}
 		}
@@ -393,26 +398,20 @@ func (a *assigner) columnsOf(names []ast.Ident, value *ast.Subquery) error {
 		return err
 	}
 	for n, name := range names {
-		i, err := a.column(name)
-		if err != nil {
+		if err := a.assignment(name, value, values[n]); err != nil {
 			return err
 		}
-		x, err := assign(values[n], &a.table.Columns[i], value)
-		if err != nil {
-			return err
-		}
-		a.set = append(a.set, assigned{Assignment: command.Assignment{Column: i, Value: x}})
 	}
 	return nil
 }
 
-func (a *assigner) assignment(name ast.Ident, value ast.Expr) error {
+// assignment sets a column. x is the value where that is bound already.
+func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error {
 	i, err := a.column(name)
 	if err != nil {
 		return err
 	}
 	c := &a.table.Columns[i]
-	var x expr.Expr
 	serial := false
 	if c.Generated != nil {
 		if _, ok := value.(*ast.Default); ok {
@@ -438,8 +437,10 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr) error {
 			return pgerror.New(pgerror.GeneratedAlways, "column %q can only be updated to DEFAULT", c.Name).
 				WithDetail("Column %q is an identity column defined as GENERATED ALWAYS.", c.Name)
 		}
-		if x, err = a.binder.Expr(value, a.place); err != nil {
-			return err
+		if x == nil {
+			if x, err = a.binder.Expr(value, a.place); err != nil {
+				return err
+			}
 		}
 		if x, err = assign(x, c, value); err != nil {
 			return err

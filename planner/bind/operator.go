@@ -69,11 +69,16 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join
 func (b *Binder) isNull(e *ast.IsNull, p *Clause) (expr.Expr, error) {
 	if r, ok := e.X.(*ast.Row); ok {
 		// A row IS NULL where all its columns are, and IS NOT NULL where none is.
-		args, err := b.exprs(r.Args, p)
+		args, _, err := b.fieldList(r.Args, p)
 		if err != nil {
 			return nil, err
 		}
 		for i := range args {
+			if args[i].Type().Is(datum.Record) { // its own fields do not count
+				if args[i], err = b.newRow([]string{"f1"}, []expr.Expr{args[i]}, e); err != nil {
+					return nil, err
+				}
+			}
 			if args[i], err = expr.NewIsNull(args[i], e.Not); err != nil {
 				return nil, At(err, e)
 			}

@@ -111,6 +111,13 @@ func (b *Binder) fieldList(list []ast.Expr, p *Clause) (values []expr.Expr, at [
 	return values, at, nil
 }
 
+// isStar reports whether expand makes several columns of an expression.
+func isStar(e ast.Expr) bool {
+	ref, _ := e.(*ast.ColumnRef)
+	field, _ := e.(*ast.Field)
+	return ref != nil && ref.Star || field != nil && field.Name == ""
+}
+
 // expand binds what stands for several columns in a list: *, t.* and (x).*.
 func (b *Binder) expand(e ast.Expr, p *Clause) (items []item, expanded bool, err error) {
 	switch e := e.(type) {

@@ -120,6 +120,9 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	if err := b.distinctClause(s, sel); err != nil {
 		return nil, err
 	}
+	if sel.from.working && len(sel.aggregates.calls) > 0 {
+		return nil, pgerror.New(pgerror.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(s.Position())
+	}
 	if err := b.groupBy(s, sel); err != nil {
 		return nil, err
 	}

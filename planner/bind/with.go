@@ -354,6 +354,7 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	if q.again = q.working; !q.working {
 		q.References++
 	}
+	f.working = f.working || q.working
 	if q.working || q.Dependent {
 		b.steps++
 	}

@@ -104,10 +104,24 @@ func (p *Planner) setOperation(r *logical.SetOperation) (plan.Stage, error) {
 // inlined reports whether a query of WITH is planned where it is named: PostgreSQL's rule, and where
 // there is no one result that all could read.
 func (p *Planner) inlined(w *logical.With) bool {
-	if w.Dependent || w.Hint == ast.MaterializedNever {
-		return true
+	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
+	return w.Dependent || wanted && !volatileWithin(&logical.Subquery{Query: w.Query})
+}
+
+// volatileWithin reports whether one of the queries that a relation is made of is volatile.
+func volatileWithin(r logical.Relation) bool {
+	deep := func(q *logical.Select) bool { return volatile(q) || volatileWithin(q.From) }
+	switch r := r.(type) {
+	case *logical.Subquery:
+		return deep(r.Query)
+	case *logical.Windows:
+		return deep(r.Query)
+	case *logical.SetOperation:
+		return deep(r.Left) || deep(r.Right)
+	case *logical.Join:
+		return volatileWithin(r.Left) || volatileWithin(r.Right)
 	}
-	return w.Hint == ast.MaterializedDefault && w.References <= 1 && !volatile(w.Query)
+	return false
 }
 
 // volatile reports whether a query would have other rows if it were run again.
