@@ -30,6 +30,10 @@ func (p *parser) explain() (ast.Statement, error) {
 		if c, ok := e.Statement.(*ast.DeclareCursor); ok {
 			e.Statement = c.Query
 		}
+	case p.atWord("refresh"):
+		if e.Statement, err = p.statement(); err == nil {
+			e.Statement = &ast.Unsupported{Pos: e.Pos, What: "EXPLAIN of REFRESH MATERIALIZED VIEW"}
+		}
 	case p.atWord("create"):
 		e.Statement, err = p.create()
 		switch e.Statement.(type) {

@@ -157,9 +157,7 @@ func (p *Planner) reference(r *logical.Reference) (plan.Stage, error) {
 		if err != nil {
 			return nil, err
 		}
-		number = len(p.shared)
-		p.shared = append(p.shared, stage)
-		p.with[w] = number
+		number = p.addShared(w, stage)
 	}
 	return &plan.Shared{Number: number, Columns: w.Columns}, nil
 }
@@ -169,8 +167,14 @@ func (p *Planner) Change(w *logical.With) {
 	if p.with == nil {
 		p.with = map[*logical.With]int{}
 	}
+	p.addShared(w, &plan.Changed{Root: w.Change, Columns: w.Columns})
+}
+
+// addShared returns the number of a query's stage in plan.Plan.Shared.
+func (p *Planner) addShared(w *logical.With, stage plan.Stage) int {
 	p.with[w] = len(p.shared)
-	p.shared = append(p.shared, &plan.Changed{Root: w.Change, Columns: w.Columns})
+	p.shared, p.sharedNames = append(p.shared, stage), append(p.sharedNames, w.Name)
+	return p.with[w]
 }
 
 // recursive plans a query of WITH RECURSIVE.

@@ -40,6 +40,7 @@ type Planner struct {
 	lookUps     []lookUp
 	filters     []*expr.Param // of semi-join filters
 	shared      []plan.Stage
+	sharedNames []string
 	with        map[*logical.With]int // places in shared
 	working     map[*logical.With]int // numbers of the recursive queries
 	recursions  int
@@ -103,7 +104,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		}
 		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, Repeatable: len(e.Params) > 0 && p.repeatable(e.Query)}
 	}
-	out.Shared, out.LocksRows = p.shared, p.locksRows
+	out.Shared, out.SharedNames, out.LocksRows = p.shared, p.sharedNames, p.locksRows
 	return nil
 }
 

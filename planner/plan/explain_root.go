@@ -144,11 +144,18 @@ func (x *explainer) move(m *Move) *node {
 	return n
 }
 
+func (x *explainer) sharedName(number int) string {
+	if names := x.plan.SharedNames; number < len(names) && names[number] != "" {
+		return names[number]
+	}
+	return fmt.Sprintf("cte %d", number+1)
+}
+
 // apart are the queries that stand beside the tree: PostgreSQL has them below the topmost node.
 func (x *explainer) apart() (list []*node) {
 	for i, s := range x.plan.Shared {
 		n := x.stage(s)
-		n.label = fmt.Sprintf("CTE cte %d", i+1)
+		n.label = "CTE " + x.sharedName(i)
 		list = append(list, n)
 	}
 	for i := range x.plan.Subqueries {

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -193,8 +192,8 @@ func (x *explainer) leaf(s Stage) *node {
 	case *SetOperation:
 		return x.setOperation(s)
 	case *Shared:
-		n.kind, n.on, n.rows = "CTE Scan", "cte "+strconv.Itoa(s.Number+1), 1000
-		n.tell("CTE Name", "cte "+strconv.Itoa(s.Number+1))
+		n.kind, n.on, n.rows = "CTE Scan", x.sharedName(s.Number), 1000
+		n.tell("CTE Name", x.sharedName(s.Number))
 	case *WorkingTable:
 		n.kind, n.rows = "WorkTable Scan", 100
 	case *Recursive:

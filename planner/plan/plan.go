@@ -32,6 +32,8 @@ type Plan struct {
 	// Shared are the queries that Shared stages read, by number: what several of them read, or
 	// WITH says is computed once.
 	Shared []Stage
+	// SharedNames are what WITH calls them; empty where the statement has no name for one.
+	SharedNames []string
 	// Tables are the descriptors that the plan was made against.
 	Tables []*catalog.Table
 	// Schemas are those that the statement names, as they were, and Passed the names that a table
