@@ -3,111 +3,43 @@ package planner
 import (
 	"context"
 	"fmt"
-	"math"
-	"runtime"
-	"runtime/debug"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
+	"github.com/ssmr/ssmr/internal/stopwatch"
 	"github.com/ssmr/ssmr/internal/turns"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/memory"
 )
 
-// stopwatch is a context that notes the longest step of one thread: its processor time between two looks.
-type stopwatch struct {
-	context.Context
-	thread  int
-	next    atomic.Int64 // before this time, in Unix nanoseconds, a look is not noted: that would take most of the time
-	last    look
-	longest struct {
-		took     time.Duration
-		from, to look
-	}
-}
-
-type look struct {
-	at    time.Duration
-	stack [6]uintptr
-}
-
-func threadTime() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
-	return time.Duration(t.Nano())
-}
-
-func (w *stopwatch) Err() error {
-	if time.Now().UnixNano() < w.next.Load() || unix.Gettid() != w.thread {
-		return nil
-	}
-	w.next.Store(time.Now().Add(100 * time.Microsecond).UnixNano())
-	now := look{at: threadTime()}
-	runtime.Callers(2, now.stack[:])
-	if took := now.at - w.last.at; took > w.longest.took {
-		w.longest.took, w.longest.from, w.longest.to = took, w.last, now
-	}
-	w.last = now
-	return nil
-}
-
-func (w *stopwatch) Spend(int64) error { return w.Err() }
-
-// pause ends a step. The next one begins when resume is called.
-func (w *stopwatch) pause() (resume func()) {
-	if unix.Gettid() != w.thread {
-		return func() {}
-	}
-	_ = w.Err()
-	w.next.Store(math.MaxInt64)
-	return func() {
-		w.next.Store(0)
-		w.last.at = threadTime()
-	}
-}
-
-func (l look) String() string {
-	var names []string
-	for frames, more := runtime.CallersFrames(l.stack[:]), true; more; {
-		var f runtime.Frame
-		f, more = frames.Next()
-		names = append(names, fmt.Sprintf("%s:%d", f.File[strings.LastIndexByte(f.File, '/')+1:], f.Line))
-	}
-	return strings.Join(names, " < ")
-}
-
 // untimed are partitions whose time does not count: those in memory heed no context.
 type untimed struct {
 	execute.Partitions
-	w *stopwatch
+	w *stopwatch.Watch
 }
 
 func (p untimed) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
-	defer p.w.pause()()
+	defer p.w.Pause()()
 	return p.Partitions.Read(ctx, id, r)
 }
 
 func (p untimed) Write(ctx context.Context, id object.PartitionID, w *command.Write) (*command.Result, error) {
-	defer p.w.pause()()
+	defer p.w.Pause()()
 	return p.Partitions.Write(ctx, id, w)
 }
 
 func (p untimed) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
-	defer p.w.pause()()
+	defer p.w.Pause()()
 	return p.Partitions.Evaluate(ctx, id, e)
 }
 
 func (p untimed) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
-	defer p.w.pause()()
+	defer p.w.Pause()()
 	return p.Partitions.Transact(ctx, t)
 }
 
@@ -118,21 +50,21 @@ func (p untimed) Snapshot(ctx context.Context, parts []object.PartitionID) (exec
 
 type untimedSnapshot struct {
 	execute.Snapshot
-	w *stopwatch
+	w *stopwatch.Watch
 }
 
 func (s untimedSnapshot) Read(ctx context.Context, id object.PartitionID, r *command.Read) (*command.Chunk, error) {
-	defer s.w.pause()()
+	defer s.w.Pause()()
 	return s.Snapshot.Read(ctx, id, r)
 }
 
 func (s untimedSnapshot) Evaluate(ctx context.Context, id object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
-	defer s.w.pause()()
+	defer s.w.Pause()()
 	return s.Snapshot.Evaluate(ctx, id, e)
 }
 
 func (p untimed) Validate(ctx context.Context, id object.PartitionID, v *command.Validate) (*command.Validation, error) {
-	defer p.w.pause()()
+	defer p.w.Pause()()
 	return p.Partitions.Validate(ctx, id, v)
 }
 
@@ -178,9 +110,9 @@ func expand(text string) string {
 	return before + strings.Join(items, parts[2]) + expand(after)
 }
 
-// run executes the statement in a new database. The collector rests meanwhile, since it has goroutines help it.
-func (l largeStatement) run(b *testing.B) (*stopwatch, error) {
-	w, world := &stopwatch{Context: context.Background()}, memory.New(4)
+// run executes the statement in a new database.
+func (l largeStatement) run(b *testing.B, w *stopwatch.Watch) error {
+	world := memory.New(4)
 	deps := world.Dependencies()
 	deps.Partitions = untimed{world, w}
 	x, err := execute.New(execute.Config{}, deps)
@@ -200,18 +132,13 @@ func (l largeStatement) run(b *testing.B) (*stopwatch, error) {
 	if err := c.query(b.Context(), "CREATE TABLE t (id int PRIMARY KEY, n int, v text, j jsonb, a int[]); CREATE TABLE k (v text PRIMARY KEY); INSERT INTO t VALUES (-1, 1)"); err != nil {
 		b.Fatal(err)
 	}
-	runtime.GC()
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	w.thread, w.last.at = unix.Gettid(), threadTime()
+	defer w.Start()()
 	err = l.send(w, c.s)
 	_ = c.s.Sync(w, err != nil)
-	_ = w.Err()
-	return w, err
+	return err
 }
 
-func (l largeStatement) send(w *stopwatch, s session.Session) error {
+func (l largeStatement) send(w *stopwatch.Watch, s session.Session) error {
 	sink := &encoder{format: s.Format, stop: w}
 	if l.param == "" {
 		texts, err := s.Split(w, l.sql)
@@ -238,22 +165,12 @@ func (l largeStatement) send(w *stopwatch, s session.Session) error {
 	return err
 }
 
-// BenchmarkLongestStep reports for how long a large statement does not look whether it is to end: the least of all
-// runs, since a busy machine only adds to it. It is the witness of "How soon a statement ends" in
-// docs/guarantees.md, with -benchtime 3x; -v tells where the step is.
+// BenchmarkLongestStep reports for how long a large statement does not look whether it is to end.
 func BenchmarkLongestStep(b *testing.B) {
 	for _, l := range largeStatements {
 		b.Run(l.name, func(b *testing.B) {
 			l.sql, l.param = expand(l.sql), expand(l.param)
-			least, where := time.Duration(math.MaxInt64), ""
-			for b.Loop() {
-				if w, err := l.run(b); w.longest.took < least {
-					least, where = w.longest.took, fmt.Sprintf("from %v\nto %v\nerror: %.80v", w.longest.from, w.longest.to, err)
-				}
-			}
-			if b.ReportMetric(least.Seconds()*1000, "max-gap-ms"); testing.Verbose() {
-				b.Log(where)
-			}
+			stopwatch.Report(b, func(w *stopwatch.Watch) error { return l.run(b, w) })
 		})
 	}
 }

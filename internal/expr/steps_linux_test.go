@@ -7,23 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/ssmr/ssmr/internal/stopwatch"
 )
 
-// stopwatch notes the longest processor time of its thread between two looks, and ends what has taken patience.
-type stopwatch struct{ began, last, longest time.Duration }
+// impatient ends what has taken 30 ms.
+type impatient struct{ *stopwatch.Watch }
 
-const patience = 30 * time.Millisecond
-
-func threadTime() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
-	return time.Duration(t.Nano())
-}
-
-func (w *stopwatch) Err() error {
-	now := threadTime()
-	if w.longest, w.last = max(w.longest, now-w.last), now; now-w.began > patience {
+func (w impatient) Err() error {
+	if _ = w.Watch.Err(); w.Elapsed() > 30*time.Millisecond {
 		return errStopped
 	}
 	return nil
@@ -35,8 +26,6 @@ func BenchmarkLongestStep(b *testing.B) {
 	for name, size := range map[string]hostileSize{"texts": {60 << 20, somePieces.elements}, "arrays": {1 << 10, 1_000_000}} {
 		b.Run(name, func(b *testing.B) {
 			defer debug.SetGCPercent(debug.SetGCPercent(-1))
-			runtime.LockOSThread()
-			defer runtime.UnlockOSThread()
 			var longest time.Duration
 			collected := allocated()
 			forEveryFunction(b, size, "", func(h *hostileCall) {
@@ -50,10 +39,11 @@ func BenchmarkLongestStep(b *testing.B) {
 						runtime.GC()
 						collected = allocated()
 					}
-					w := &stopwatch{began: threadTime(), last: threadTime()}
-					_, _ = h.e.Eval(&Env{Params: h.args, Session: &Session{}, Interrupt: w})
-					_ = w.Err()
-					least = min(least, w.longest)
+					w := stopwatch.New()
+					stop := w.Start()
+					_, _ = h.e.Eval(&Env{Params: h.args, Session: &Session{}, Interrupt: impatient{w}})
+					stop()
+					least = min(least, w.Longest())
 				}
 				if longest = max(longest, least); least > 10*time.Millisecond {
 					b.Logf("%s of %d bytes: %v", h.name, sizes, least)

@@ -1,0 +1,120 @@
+package stopwatch
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"path"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Watch is a context that never ends. It notes the longest step of one goroutine: its processor time between two looks at Err.
+type Watch struct {
+	context.Context
+	thread  int
+	next    atomic.Int64 // before this time, in Unix nanoseconds, a look is not noted: that would take most of the time
+	began   time.Duration
+	last    look
+	longest struct{ from, to look }
+}
+
+type look struct {
+	at    time.Duration
+	stack [6]uintptr
+}
+
+// New makes a watch that does not run yet.
+func New() *Watch { return &Watch{Context: context.Background()} }
+
+// Start begins the first step of the calling goroutine, and stop ends the last one. The collector rests meanwhile, since it has
+// goroutines help it.
+func (w *Watch) Start() (stop func()) {
+	percent := debug.SetGCPercent(-1)
+	runtime.LockOSThread()
+	w.thread, w.began = unix.Gettid(), threadTime()
+	w.last.at = w.began
+	return func() {
+		w.note()
+		runtime.UnlockOSThread()
+		debug.SetGCPercent(percent)
+	}
+}
+
+// Err ends a step.
+func (w *Watch) Err() error {
+	if time.Now().UnixNano() >= w.next.Load() && unix.Gettid() == w.thread {
+		w.note()
+	}
+	return nil
+}
+
+// Spend is Err for a datum.Meter.
+func (w *Watch) Spend(int64) error { return w.Err() }
+
+// Pause ends a step. The next one begins when resume is called.
+func (w *Watch) Pause() (resume func()) {
+	if unix.Gettid() != w.thread {
+		return func() {}
+	}
+	_ = w.Err()
+	w.next.Store(math.MaxInt64)
+	return func() {
+		w.next.Store(0)
+		w.last.at = threadTime()
+	}
+}
+
+// Longest is the longest step.
+func (w *Watch) Longest() time.Duration { return w.longest.to.at - w.longest.from.at }
+
+// Elapsed is the processor time from Start to the end of the last step.
+func (w *Watch) Elapsed() time.Duration { return w.last.at - w.began }
+
+func (w *Watch) note() {
+	w.next.Store(time.Now().Add(100 * time.Microsecond).UnixNano())
+	now := look{at: threadTime()}
+	runtime.Callers(3, now.stack[:])
+	if now.at-w.last.at > w.Longest() {
+		w.longest.from, w.longest.to = w.last, now
+	}
+	w.last = now
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
+	return time.Duration(t.Nano())
+}
+
+func (l look) String() string {
+	var names []string
+	for frames, more := runtime.CallersFrames(l.stack[:]), true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		names = append(names, fmt.Sprintf("%s:%d", path.Base(f.File), f.Line))
+	}
+	return strings.Join(names, " < ")
+}
+
+// Report reports the longest step of run, which starts and stops its watch: the least of all runs, since a busy machine only adds
+// to it. With -v it tells where the step is, and run's error.
+func Report(b *testing.B, run func(*Watch) error) {
+	least, where := time.Duration(math.MaxInt64), ""
+	for b.Loop() {
+		runtime.GC()
+		w := New()
+		if err := run(w); w.Longest() < least {
+			least, where = w.Longest(), fmt.Sprintf("from %v\nto %v\nerror: %.80v", w.longest.from, w.longest.to, err)
+		}
+	}
+	if b.ReportMetric(least.Seconds()*1000, "max-gap-ms"); testing.Verbose() {
+		b.Log(where)
+	}
+}
