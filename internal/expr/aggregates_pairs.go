@@ -24,16 +24,11 @@ func (s *pairs) Add(args []datum.Datum) error {
 		return nil
 	}
 	y, x := args[0].Float(), args[1].Float()
+	sx, sy := s.sx.hi, s.sy.hi
 	s.n++
 	s.sx, s.sy = total(s.sx, twofold{x, 0}), total(s.sy, twofold{y, 0})
 	if s.n == 1 {
-		if !isFinite(x) {
-			s.sxx, s.sxy = twofold{math.NaN(), 0}, twofold{math.NaN(), 0}
-		}
-		if !isFinite(y) {
-			s.syy, s.sxy = twofold{math.NaN(), 0}, twofold{math.NaN(), 0}
-		}
-		return nil
+		return s.check(sx, x, sy, y)
 	}
 	away := func(v float64, sum twofold) twofold { // how far it is from the mean, n times
 		if !isFinite(v*s.n) || !isFinite(sum.hi) {
@@ -42,7 +37,7 @@ func (s *pairs) Add(args []datum.Datum) error {
 		return total(twoProduct(v, s.n), twofold{-sum.hi, -sum.lo})
 	}
 	s.spread(away(x, s.sx), away(y, s.sy), 1, s.n*(s.n-1))
-	return s.check(x, y)
+	return s.check(sx, x, sy, y)
 }
 
 // spread adds to the sums of squares and products.
@@ -52,17 +47,20 @@ func (s *pairs) spread(dx, dy twofold, factor, n float64) {
 	s.sxy = total(s.sxy, product(dx, dy, factor, n))
 }
 
-// check refuses what has grown beyond all numbers without being given such.
-func (s *pairs) check(inputs ...float64) error {
-	for _, x := range inputs {
-		if !isFinite(x) {
-			return nil
-		}
+// check refuses what has grown beyond all numbers without being given such, now or in the sums so far. The spread of such is no number.
+func (s *pairs) check(sx, x, sy, y float64) error {
+	if !isFinite(sx) || !isFinite(x) {
+		s.sxx, s.sxy = twofold{math.NaN(), 0}, twofold{math.NaN(), 0}
+	} else if math.IsInf(s.sx.hi, 0) {
+		return floatOverflow()
 	}
-	for _, v := range []twofold{s.sx, s.sy, s.sxx, s.syy, s.sxy} {
-		if math.IsInf(v.hi, 0) {
-			return floatOverflow()
-		}
+	if !isFinite(sy) || !isFinite(y) {
+		s.syy, s.sxy = twofold{math.NaN(), 0}, twofold{math.NaN(), 0}
+	} else if math.IsInf(s.sy.hi, 0) {
+		return floatOverflow()
+	}
+	if math.IsInf(s.sxx.hi, 0) || math.IsInf(s.syy.hi, 0) || math.IsInf(s.sxy.hi, 0) {
+		return floatOverflow()
 	}
 	return nil
 }
@@ -85,12 +83,13 @@ func (s *pairs) Merge(p []datum.Datum) error {
 		s.n, s.sx, s.sxx, s.sy, s.syy, s.sxy = n, at(1), at(3), at(5), at(7), at(9)
 		return nil
 	}
+	sx, sy := s.sx.hi, s.sy.hi
 	dx, dy := total(s.sx.over(s.n), at(1).over(-n)), total(s.sy.over(s.n), at(5).over(-n))
 	s.sxx, s.syy, s.sxy = total(s.sxx, at(3)), total(s.syy, at(7)), total(s.sxy, at(9))
 	s.spread(dx, dy, s.n*n, s.n+n)
 	s.n += n
 	s.sx, s.sy = total(s.sx, at(1)), total(s.sy, at(5))
-	return s.check(at(1).hi, at(5).hi)
+	return s.check(sx, at(1).hi, sy, at(5).hi)
 }
 
 func (s *pairs) Final() (datum.Datum, error) {

@@ -53,7 +53,7 @@ func plus(a, b num) num {
 }
 
 func (s *spread) AppendPartial(dst []datum.Datum) []datum.Datum {
-	sum, _ := s.sum.datum()
+	sum, _ := s.sum.datum() // NULL: too large for a numeric
 	squares, _ := s.squares.datum()
 	if s.odd {
 		sum = numericNaN()
@@ -62,8 +62,11 @@ func (s *spread) AppendPartial(dst []datum.Datum) []datum.Datum {
 }
 
 func (s *spread) Merge(p []datum.Datum) error {
-	if len(p) < 3 || p[1].Numeric() == nil || p[2].Numeric() == nil {
+	if len(p) < 3 || p[0].Int() == 0 {
 		return nil
+	}
+	if p[1].Numeric() == nil || p[2].Numeric() == nil {
+		return numericOverflow()
 	}
 	s.n += p[0].Int()
 	if special(p[1].Numeric()) {

@@ -1,8 +1,12 @@
 package expr
 
 import (
+	"errors"
+	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/cockroachdb/apd/v3"
 
 	"github.com/ssmr/ssmr/internal/datum"
 )
@@ -40,6 +44,49 @@ func TestOrderedSets(t *testing.T) {
 		if got := datum.TextOf(v, a.Type(), nil); err != nil || got != c.want || a.PartialWidth() != 0 {
 			t.Errorf("%s: %s %v, want %s", FormatAggregate(a), got, err, c.want)
 		}
+	}
+}
+
+// TestPairsOfInfinity guards what PostgreSQL 15 answers, wherever the infinity is, and whether rows are added or merged.
+func TestPairsOfInfinity(t *testing.T) {
+	args := []Expr{NewColumn(0, datum.Float8, "y"), NewColumn(1, datum.Float8, "x")}
+	for name, want := range map[string]string{"corr": "NaN", "regr_syy": "NaN", "regr_avgy": "Infinity", "regr_sxx": "2"} {
+		a, err := NewAggregate(name, false, args, nil, false, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for at := range 3 {
+			whole, merged := a.New(&Env{}), a.New(&Env{})
+			for i := range 3 {
+				row, part := []datum.Datum{datum.NewFloat(1), datum.NewFloat(float64(i))}, a.New(&Env{})
+				if i == at {
+					row[0] = datum.NewFloat(math.Inf(1))
+				}
+				if err := errors.Join(whole.Add(row), part.Add(row), merged.Merge(part.AppendPartial(nil))); err != nil {
+					t.Fatal(name, at, err)
+				}
+			}
+			for _, acc := range []Accumulator{whole, merged} {
+				if v, _ := acc.Final(); datum.TextOf(v, a.Type(), nil) != want {
+					t.Errorf("%s, row %d: %s, want %s", name, at, datum.TextOf(v, a.Type(), nil), want)
+				}
+			}
+		}
+	}
+}
+
+// TestSpreadBeyondNumeric guards that a partial state whose squares are too large to be sent is an error, and not left out.
+func TestSpreadBeyondNumeric(t *testing.T) {
+	a, err := NewAggregate("stddev", false, []Expr{NewColumn(0, datum.Numeric, "x")}, nil, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := a.New(&Env{})
+	if err := part.Add([]datum.Datum{datum.NewNumeric(apd.New(1, 70000))}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.New(&Env{}).Merge(part.AppendPartial(nil)); err == nil {
+		t.Error("it is merged")
 	}
 }
 
