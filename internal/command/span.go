@@ -6,7 +6,9 @@ import (
 	"sort"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // Span is a range of object ids, [Start, End), both within one table.
@@ -62,6 +64,34 @@ func OrderSpans(spans []Span, t object.TableID) []Span {
 		merged = append(merged, s)
 	}
 	return merged
+}
+
+// OrderSpansLong is OrderSpans for a list that may be long, until stop ends it. The list must never change.
+func OrderSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
+	if len(spans) <= 1<<13 {
+		return OrderSpans(spans, t), nil
+	}
+	return turns.Aside(stop, func() ([]Span, error) { return OrderSpans(spans, t), nil })
+}
+
+// SeekWork is what it costs to find a span or an object in a store, also where there is nothing, in the units of expr.Env.Spend.
+const SeekWork = 1 << 10
+
+// AllSpans reports whether something holds for each of OrderSpans. It spends SeekWork for each, unless env is nil.
+func AllSpans(env *expr.Env, spans []Span, t object.TableID, holds func(Span) (bool, error)) (bool, error) {
+	if env == nil {
+		env = new(expr.Env)
+	}
+	spans, err := OrderSpansLong(env.Interrupt, spans, t)
+	for _, s := range spans {
+		if err := env.Spend(SeekWork); err != nil {
+			return false, err
+		}
+		if ok, err := holds(s); err != nil || !ok {
+			return false, err
+		}
+	}
+	return err == nil, err
 }
 
 // SpanSet is spans of any tables, ascending, of which none is empty and no two overlap.

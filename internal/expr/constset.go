@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/turns"
 )
 
 // valueSet finds values in a list by binary search.
@@ -18,7 +19,11 @@ type valueSet struct {
 
 // newValueSet sorts n values.
 func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, error) {
-	s := &valueSet{values: make([]datum.Datum, 0, n)}
+	values, err := turns.Grow[datum.Datum](env.Interrupt, nil, n)
+	if err != nil {
+		return nil, err
+	}
+	s := &valueSet{values: values}
 	for i := range n {
 		if err := env.interruptedAt(i); err != nil {
 			return nil, err
@@ -29,7 +34,6 @@ func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, err
 			s.values = append(s.values, v)
 		}
 	}
-	var err error
 	s.values, err = Sort(env, s.values, datum.Compare)
 	return s, err
 }

@@ -1,11 +1,14 @@
 package state
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // counting is a context that counts how often it is looked at.
@@ -15,6 +18,110 @@ type counting struct {
 }
 
 func (c *counting) Err() error { c.looks++; return nil }
+
+// reading reads all chunks, by default of the whole table; that three times, so that columns are made, and then used.
+func reading(r command.Read, p command.Program) func(context.Context, *fixture) error {
+	if r.Table, r.Schema, r.Program = staticTable, schemaVersion, command.EncodeProgram(&p); r.Limit == 0 {
+		r.Limit = -1
+	}
+	times := 1
+	if r.Targets == nil && r.Spans == nil {
+		if r.Spans = wholeTable(staticTable); r.Lookup == nil && r.View.Overlay == nil && !r.CheckIndexes {
+			times = 3
+		}
+	}
+	return func(ctx context.Context, f *fixture) (err error) {
+		for i := 0; i < times && err == nil; i++ {
+			q := f.m.Begin(&r)
+			for err = q.Pin(); err == nil && !q.Done(); {
+				var chunk *command.Chunk
+				if chunk, err = q.Next(ctx); err == nil && (chunk.Err != nil || chunk.Refusal != nil || chunk.Conflict != nil) {
+					err = fmt.Errorf("%v, %v, %v", chunk.Err, chunk.Refusal, chunk.Conflict)
+				}
+			}
+			q.Close()
+			err = cmp.Or(err, ctx.Err())
+		}
+		return err
+	}
+}
+
+// deleting evaluates a DELETE.
+func deleting(w command.Write, filter expr.Expr) func(context.Context, *fixture) error {
+	w.Kind, w.Table, w.Schema, w.Program = command.Delete, staticTable, schemaVersion, command.EncodeProgram(&command.Program{Filter: filter})
+	return func(ctx context.Context, f *fixture) error {
+		q := f.m.Evaluate(&command.Evaluate{Write: &w}, nil)
+		defer q.Close()
+		if err := q.Pin(); err != nil {
+			return err
+		}
+		answer, err := q.Run(ctx)
+		if err == nil && answer.Err != nil {
+			return answer.Err
+		}
+		return err
+	}
+}
+
+func listOf[T any](n int, item func(i int) T) []T {
+	list := make([]T, n)
+	for i := range list {
+		list[i] = item(i)
+	}
+	return list
+}
+
+// absentSpans are ranges of a table, or of an index, in which there is nothing.
+func absentSpans(table object.TableID, n int) []command.Span {
+	return listOf(n, func(i int) command.Span {
+		return command.Span{Start: idOf(table, 1<<20+2*i), End: idOf(table, 1<<20+2*i+1)}
+	})
+}
+
+// To find nothing is work, too: a statement can name a million ranges.
+func TestFindingNothingLooksAtTheContext(t *testing.T) {
+	const many = 4000
+	f := newIndexed(t)
+	f.write(createMany(0, 10))
+	absent, whole := absentSpans(staticTable, many), wholeTable(staticTable)
+	deleted := listOf(many, func(i int) command.Overlaid { return command.Overlaid{ID: absent[i].Start} })
+	byIndex := &command.Lookup{Index: indexN, Spans: absentSpans(object.TableID(indexN), many)}
+	read := func(r command.Read) func(context.Context, *fixture) error { return reading(r, command.Program{}) }
+	for name, run := range map[string]func(context.Context, *fixture) error{
+		"spans":           read(command.Read{Spans: absent}),
+		"entries":         read(command.Read{Lookup: byIndex}),
+		"single objects":  read(command.Read{Lookup: &command.Lookup{Index: object.OID(staticTable), Spans: absent}}),
+		"overlay":         read(command.Read{View: command.View{Overlay: deleted}}),
+		"checks":          read(command.Read{Spans: whole, View: command.View{Checks: &command.Part{Ranges: []command.Range{{Table: staticTable, Spans: absent}}}}}),
+		"delete":          deleting(command.Write{Spans: absent}, nil),
+		"delete by index": deleting(command.Write{Spans: whole, Lookup: byIndex}, nil),
+	} {
+		ctx := &counting{Context: t.Context()}
+		if err := run(ctx, f); err != nil || ctx.looks < many/200 {
+			t.Errorf("%s: %d looks, %v", name, ctx.looks, err)
+		}
+	}
+}
+
+// Pin cannot be ended, so it decodes no large program, though it has to know which tables may be joined.
+func TestPinDecodesNoLargeProgram(t *testing.T) {
+	f, _ := grouped(t, true)
+	f.do(prep(tx(1), two, &command.Write{Kind: command.Create, Table: groupSibling,
+		Targets: []command.Target{{ID: memberID(t, groupSibling, 7, 1), Row: rowOf(7, 1, "x")}}}))
+	large := filtered(must(expr.NewIn(t.Context(), columnN, listOf(10_000, number), false)))
+	allocs := testing.AllocsPerRun(1, func() {
+		f.m.Programs = NewPrograms(nil)
+		q := f.m.Begin(&command.Read{Table: groupTable, Schema: schemaVersion, Spans: wholeTable(groupTable), Program: large, Limit: -1})
+		defer q.Close()
+		if err := q.Pin(); err != nil {
+			t.Fatal(err)
+		}
+		f.expect("a read that may join", chunkOutcome(t, must(q.Next(t.Context()))), command.Awaited.String())
+	})
+	if allocs > 1000 {
+		t.Errorf("%v allocations", allocs)
+	}
+}
 
 // What a read does when it has seen all objects is done in pieces, too.
 func TestFinishingLooksAtTheContext(t *testing.T) {

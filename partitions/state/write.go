@@ -50,7 +50,7 @@ func (x *entry) refusesHome(w *command.Write, t *schema.Table) (*command.Refusal
 		return nil, nil
 	}
 	x.flush()
-	home, err := x.m.live.HasAll(x.batch, t, w.Spans)
+	home, err := x.m.live.HasAll(nil, x.batch, t, w.Spans)
 	if err != nil || home {
 		return nil, err
 	}

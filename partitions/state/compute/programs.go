@@ -116,7 +116,9 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	p.Needed = p.Reads()
+	unfiltered := p.Program // the filter's columns are known
+	unfiltered.Filter = nil
+	p.Needed = unfiltered.Reads().Union(datum.ColumnsOf(early))
 	refer(p.ConflictFilter)
 	for _, s := range p.Set {
 		refer(s.Value)

@@ -55,6 +55,7 @@ func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 // Close gives back what it has.
 func (w *Worker) Close() {
 	w.Rest()
+	w.Env.Interrupt = nil
 	w.Env.LimitWork(0) // drops what is cached
 	w.cached.Account.Close()
 	w.made.Account, w.arrays.Account, w.cached.Account = nil, nil, nil

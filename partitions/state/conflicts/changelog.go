@@ -132,11 +132,15 @@ func (l *ChangeLog) Of(t object.TableID, entry uint64, most int) (ids []object.I
 	return ids, true
 }
 
-// mostSearched bounds the changes that are looked through for one range: beyond that it is read again.
-const mostSearched = 1 << 10
+// mostSearched bounds the changes that are looked through for one range, and mostSpans its spans: beyond that it is read again.
+const mostSearched, mostSpans = 1 << 10, 1 << 17
 
 // untouched reports whether it is known that entries behind one have changed nothing in spans.
 func (l *ChangeLog) untouched(entry uint64, spans []command.Span) bool {
+	if len(spans) > mostSpans {
+		return false
+	}
+	set := command.NewSpanSet(spans)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.opened || entry < l.since {
@@ -147,13 +151,8 @@ func (l *ChangeLog) untouched(entry uint64, spans []command.Span) bool {
 		switch {
 		case c.entry <= entry:
 			return true
-		case len(l.list)-n > mostSearched, c.id.Key() == "":
+		case len(l.list)-n > mostSearched, c.id.Key() == "", set.Has(c.id):
 			return false
-		}
-		for i := range spans {
-			if spans[i].Start <= c.id && c.id < spans[i].End {
-				return false
-			}
 		}
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -33,6 +34,15 @@ type Comparison struct {
 	Changes     *ChangeLog
 	Departures  *Departures
 	LookupBytes int
+}
+
+// env is what work beside the log is spent of; nil when a log entry is applied.
+func (c *Comparison) env() *expr.Env {
+	if c.Ctx == nil {
+		return nil
+	}
+	c.Worker.Env.Interrupt = c.Ctx
+	return &c.Worker.Env
 }
 
 // Compare compares all that a transaction has read, at once.
@@ -84,7 +94,7 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 		return false, nil, nil
 	}
 	if r.Home {
-		if home, err := c.Schema.HasAll(c.VisibleState.Reader, t, r.Spans); err != nil || !home {
+		if home, err := c.Schema.HasAll(c.env(), c.VisibleState.Reader, t, r.Spans); err != nil || !home {
 			return false, nil, err
 		}
 	}
@@ -122,8 +132,7 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 	if c.Ctx == nil {
 		c.Worker.Env.LimitWork(compute.CommandWork)
 	} else {
-		c.Worker.Env.Interrupt = c.Ctx
-		if err := indexes.Narrow(c.Ctx, &c.VisibleState.State, t, r.Lookup, prog, nil, c.LookupBytes); err != nil {
+		if err := indexes.Narrow(c.env(), &c.VisibleState.State, t, r.Lookup, prog, nil, c.LookupBytes); err != nil {
 			return false, nil, err
 		}
 		defer c.VisibleState.Widen()
@@ -137,13 +146,11 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 		of.exact, of.needed = t.Indexes[at], of.needed.Union(t.Indexes[at].Columns)
 	}
 	var found Fingerprint
-	for _, s := range command.OrderSpans(r.Spans, r.Table) {
-		complete, failure, err := c.compareSpan(&of, s, &found)
-		if !complete || failure != nil || err != nil {
-			return false, failure, err
-		}
-	}
-	return found.Equals(r.Print), nil, nil
+	complete, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (complete bool, err error) {
+		complete, failure, err = c.compareSpan(&of, s, &found)
+		return complete, err
+	})
+	return complete && found.Equals(r.Print), failure, err
 }
 
 // compared is a range under comparison.
@@ -191,7 +198,7 @@ func (c *Comparison) compareSpan(of *compared, s command.Span, found *Fingerprin
 			if c.Objects < 0 || c.Bytes < 0 {
 				return false, nil, nil
 			}
-		} else if err := c.Worker.Env.Spend(compute.RowWork); err != nil {
+		} else if err := c.Worker.Env.Spend(compute.RowWork + int64(len(w.Record.Row))); err != nil {
 			return false, nil, err
 		}
 		if (of.prog.Filter != nil || of.exact != nil) && !of.prog.Unsteady {
@@ -242,8 +249,10 @@ func (c *Comparison) compareEffects(effects []command.Effect) (*command.Refusal,
 		if !same && conflict == nil {
 			conflict = &command.Conflict{ID: e.ID, Table: e.ID.Table()}
 		}
-		if c.Ctx != nil && i%256 == 255 && c.Ctx.Err() != nil {
-			return nil, nil, c.Ctx.Err()
+		if env := c.env(); env != nil {
+			if err := env.Spend(compute.RowWork + int64(len(r.Row))); err != nil {
+				return nil, nil, err
+			}
 		}
 	}
 	if refusal != nil {

@@ -70,10 +70,9 @@ func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64)
 
 // departed reports whether an object may have left a range since it was read.
 func (c *Comparison) departed(r *command.Range) (bool, error) {
-	for _, s := range command.OrderSpans(r.Spans, r.Table) {
-		if left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Print.Index); err != nil || left {
-			return left, err
-		}
-	}
-	return !c.Departures.Complete(r.Table, r.Print.Index), nil
+	stayed, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (bool, error) {
+		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Print.Index)
+		return !left, err
+	})
+	return !stayed || !c.Departures.Complete(r.Table, r.Print.Index), err
 }

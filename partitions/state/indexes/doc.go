@@ -6,5 +6,5 @@
 //
 // A read that names entries finds its objects by them:
 //
-//	err := indexes.Narrow(ctx, &state, table, lookup, program, nil, bytes) // from here on walks go to what it names
+//	err := indexes.Narrow(env, &state, table, lookup, program, nil, bytes) // from here on walks go to what it names
 package indexes

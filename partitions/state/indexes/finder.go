@@ -2,7 +2,6 @@ package indexes
 
 import (
 	"bytes"
-	"context"
 	"slices"
 	"strings"
 
@@ -32,9 +31,12 @@ const (
 	maxNamed   = 1 << 17
 )
 
+// entryWork is what it costs to read an entry, beside its size, in the units of expr.Env.Spend.
+const entryWork = 64
+
 // Finder goes through the entries of one index, and gathers the objects that they name.
 type Finder struct {
-	ctx    context.Context
+	env    *expr.Env // that work is spent of
 	state  *objects.State
 	table  *schema.Table
 	lookup *command.Lookup
@@ -47,7 +49,7 @@ type Finder struct {
 
 // Find makes a finder; nil where the index is not built in this state. needed are the columns that are read, where entries may
 // stand for objects; nil: they may not.
-func Find(ctx context.Context, s *objects.State, t *schema.Table, l *command.Lookup, needed datum.Columns, bytes int) (*Finder, error) {
+func Find(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup, needed datum.Columns, bytes int) (*Finder, error) {
 	built, found, err := s.Reader.Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, l.Index))
 	if err != nil || !found || built[0] != stored.IndexBuilt {
 		return nil, err
@@ -57,7 +59,7 @@ func Find(ctx context.Context, s *objects.State, t *schema.Table, l *command.Loo
 		return nil, err
 	}
 	f := &Finder{
-		ctx: ctx, state: s, table: t, lookup: l, all: stored.AppendIndexKey(nil, stored.PrefixEntries, t.Desc.ID, l.Index),
+		env: env, state: s, table: t, lookup: l, all: stored.AppendIndexKey(nil, stored.PrefixEntries, t.Desc.ID, l.Index),
 		room: min(int(size.Objects)/lookupCost+fewNamed, maxNamed), bytes: bytes,
 	}
 	if needed != nil {
@@ -76,7 +78,7 @@ func (f *Finder) index() *catalog.Index {
 
 // Narrow has walks leave out stored objects that a look-up does not find. Where there is none, or it does not pay,
 // they leave out nothing. needed is as for Find.
-func Narrow(ctx context.Context, s *objects.State, t *schema.Table, l *command.Lookup, p *compute.Program, needed datum.Columns, bytes int) error {
+func Narrow(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup, p *compute.Program, needed datum.Columns, bytes int) error {
 	s.Widen()
 	if l == nil || p.Unsteady {
 		return nil
@@ -86,6 +88,10 @@ func Narrow(ctx context.Context, s *objects.State, t *schema.Table, l *command.L
 	var err error
 	l.Each(func(one *command.Lookup) bool {
 		if object.TableID(one.Index) == t.Desc.ID { // single objects, whether they are here or not
+			if len(one.Spans) > maxNamed {
+				whole = false
+				return false
+			}
 			for _, s := range one.Spans {
 				all, bytes = append(all, objects.Named{ID: s.Start}), bytes-len(s.Start)
 			}
@@ -93,7 +99,7 @@ func Narrow(ctx context.Context, s *objects.State, t *schema.Table, l *command.L
 			return whole
 		}
 		var f *Finder
-		if f, err = Find(ctx, s, t, one, needed, bytes); f == nil || err != nil {
+		if f, err = Find(env, s, t, one, needed, bytes); f == nil || err != nil {
 			whole = false
 			return false
 		}
@@ -103,7 +109,7 @@ func Narrow(ctx context.Context, s *objects.State, t *schema.Table, l *command.L
 		return whole && err == nil
 	})
 	if whole && err == nil {
-		s.Only(all)
+		err = s.Only(env, all)
 	}
 	return err
 }
@@ -111,6 +117,9 @@ func Narrow(ctx context.Context, s *objects.State, t *schema.Table, l *command.L
 // gather gathers what the look-up names. It reports whether there was room for all.
 func (f *Finder) gather() (whole bool, err error) {
 	for i := range f.lookup.Spans {
+		if err := f.env.Spend(compute.RowWork); err != nil {
+			return false, err
+		}
 		if lower, upper := f.keys(f.lookup.Spans[i]); len(lower) == len(f.all) && bytes.Equal(upper, stored.KeyEnd(f.all)) {
 			return false, nil // it names all objects
 		}
@@ -158,6 +167,9 @@ func (f *Finder) keys(s command.Span) (lower, upper []byte) {
 // entries calls each for the entries in a span, from either end, until it returns false. They are valid during the
 // call.
 func (f *Finder) entries(s command.Span, reverse bool, each func(e entry, id object.ID) (more bool, err error)) (err error) {
+	if err := f.env.Spend(command.SeekWork); err != nil {
+		return err
+	}
 	it, err := f.state.Reader.NewIterator(f.keys(s))
 	if err != nil {
 		return err
@@ -167,10 +179,9 @@ func (f *Finder) entries(s command.Span, reverse bool, each func(e entry, id obj
 	if reverse {
 		first, next = it.Last, it.Prev
 	}
-	seen := 0
 	for ok := first(); ok; ok = next() {
-		if seen++; seen%1024 == 0 && f.ctx.Err() != nil {
-			return f.ctx.Err()
+		if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
+			return err
 		}
 		e, id, err := readEntry(it.Key()[len(f.all):], it.Value(), f.table.Desc.ID)
 		if err != nil {

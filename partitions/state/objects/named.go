@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -15,14 +16,20 @@ type Named struct {
 	Row []byte // what the read needs of it; nil: it is to be looked up
 }
 
-// Only has walks leave out all stored objects but some.
-func (s *State) Only(list []Named) {
-	slices.SortFunc(list, func(a, b Named) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	s.narrowed, s.named = true, slices.CompactFunc(list, func(a, b Named) bool { return a.ID == b.ID })
+// Only has walks leave out all stored objects but some. It spends of m, and so do these walks for objects that are not there.
+func (s *State) Only(m datum.Meter, list []Named) error {
+	compare := func(a, b Named) int { return strings.Compare(string(a.ID), string(b.ID)) }
+	if len(list) <= 1<<12 {
+		slices.SortFunc(list, compare)
+	} else if err := datum.Sort(m, list, compare); err != nil {
+		return err
+	}
+	s.narrowed, s.named = m, slices.CompactFunc(list, func(a, b Named) bool { return a.ID == b.ID })
+	return nil
 }
 
 // Widen ends that.
-func (s *State) Widen() { s.narrowed, s.named = false, nil }
+func (s *State) Widen() { s.narrowed, s.named = nil, nil }
 
 // namedIn are those of named in a span.
 func (s *State) namedIn(span command.Span) []Named {
@@ -53,7 +60,7 @@ func (w *Walker) moveToNamed() bool {
 		if w.it.SeekGE(w.seek) && bytes.Equal(w.it.Key(), w.seek) {
 			return true
 		}
-		if w.it.Err() != nil {
+		if w.stopped = w.narrowed.Spend(command.SeekWork); w.err() != nil {
 			return false
 		}
 	}

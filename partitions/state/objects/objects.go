@@ -3,6 +3,7 @@ package objects
 import (
 	"fmt"
 
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -79,7 +80,7 @@ type State struct {
 	Over, Under []Layer
 	Hidden      Hidden
 	// named, where narrowed is set, are those of the stored objects that are looked at, ascending.
-	narrowed bool
+	narrowed datum.Meter
 	named    []Named
 }
 

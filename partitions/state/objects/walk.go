@@ -2,8 +2,10 @@ package objects
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
@@ -19,7 +21,8 @@ type Walker struct {
 	merging  bool
 	over     mergeIterator
 	under    mergeIterator
-	narrowed bool // only those in named that are left are there
+	narrowed datum.Meter // where it is set, only those in named that are left are there
+	stopped  error       // by narrowed
 	named    []Named
 	hidden   Hidden
 	indexed  bool // the object is what an index has of it
@@ -62,7 +65,7 @@ func (w *Walker) Next() (bool, error) {
 		return w.nextMerged()
 	}
 	if !w.move() {
-		return false, w.it.Err()
+		return false, w.err()
 	}
 	if w.indexed {
 		return true, nil
@@ -71,9 +74,12 @@ func (w *Walker) Next() (bool, error) {
 	return true, w.decode()
 }
 
+// err is why move has failed.
+func (w *Walker) err() error { return cmp.Or(w.stopped, w.it.Err()) }
+
 // move moves the iterator of what is stored.
 func (w *Walker) move() bool {
-	if w.narrowed {
+	if w.narrowed != nil {
 		return w.moveToNamed()
 	}
 	return w.step() && (len(w.hidden) == 0 || w.hidden.Skip(w.it, w.reverse))
@@ -111,7 +117,7 @@ func (w *Walker) nextMerged() (bool, error) {
 		if !w.at && !w.ended {
 			w.at = w.move()
 			w.ended = !w.at
-			if err := w.it.Err(); err != nil {
+			if err := w.err(); err != nil {
 				return false, err
 			}
 		}

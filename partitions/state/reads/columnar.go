@@ -16,6 +16,8 @@ const (
 	columnarObjects = 1024
 	// columnarWork is what it costs to look at an object by its columns, in the units of expr.Env.Spend.
 	columnarWork = 16
+	// gatherWork is what it costs more where the filter accepts it.
+	gatherWork = 64
 	// columnarBytes is how many bytes of rows may be made of a chunk beyond those of an answer.
 	columnarBytes = 4 * columns.MaxBytes
 )
@@ -155,6 +157,9 @@ func (q *Query) visitChunk() (enough error) {
 		return err
 	}
 	for _, row := range rows {
+		if err := w.Env.Spend(gatherWork); err != nil {
+			return err
+		}
 		q.row = int(row)
 		for _, c := range q.loaded {
 			k.Columns[c].Load(q.row, &w.Row[c])
@@ -181,6 +186,9 @@ func (q *Query) decodeRest() error {
 		r, found, err := q.visibleState.Object(object.NewID(q.read.Table, []byte(key.ByteString())))
 		if err == nil && !found {
 			err = stored.Corrupt("columns of a table")
+		}
+		if err == nil {
+			err = q.worker.Env.Spend(command.SeekWork + int64(len(r.Row)))
 		}
 		if err == nil {
 			err = q.reader.Start(r.Row, q.prog.Passed)

@@ -115,7 +115,8 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 		answer.Refusal = refusal
 		return nil
 	}
-	if err := overlay(view.Overlay).check(t); err != nil {
+	w.Env.Interrupt = ctx
+	if err := overlay(view.Overlay).check(&w.Env, t); err != nil {
 		return err
 	}
 	s, err := q.visibleStateOf(view)
@@ -124,7 +125,7 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 	}
 	defer q.gaps(&s)()
 	if write.Home && len(write.Spans) > 0 {
-		if home, err := q.schema.HasAll(s.Reader, t, write.Spans); err != nil || !home {
+		if home, err := q.schema.HasAll(&w.Env, s.Reader, t, write.Spans); err != nil || !home {
 			answer.Refusal = &command.Refusal{Reason: command.Elsewhere}
 			return writes.StorageError(err)
 		}
@@ -155,12 +156,12 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 		answer.Refusal, answer.Err = refusal, failure
 		return nil
 	}
-	if err := indexes.Narrow(ctx, &on.visibleState.State, t, write.Lookup, o.Prog, nil, q.m.Config.GroupBytes); err != nil {
+	w.Env.LimitWork(0) // ctx bounds it
+	w.Env.Interrupt = ctx
+	if err := indexes.Narrow(&w.Env, &on.visibleState.State, t, write.Lookup, o.Prog, nil, q.m.Config.GroupBytes); err != nil {
 		return writes.StorageError(err)
 	}
 	on.o, o.Command, o.Spent.Beside = o, sketched, true
-	w.Env.LimitWork(0) // ctx bounds it
-	w.Env.Interrupt = ctx
 	if err := o.Run(); pgerror.As(err) != nil {
 		answer.Err, answer.Result = pgerror.As(err), &command.Result{Rest: o.Result.Rest}
 		answer.Effects, answer.Print, answer.Changes = on.reads(), on.print.Print(q.index()), q.changes(view)

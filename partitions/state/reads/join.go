@@ -98,8 +98,8 @@ func newJoinedTable(join *command.Join, t *schema.Table, needed datum.Columns) j
 // arrived, is taken not to be.
 func (q *Query) wholeGroups() (bool, error) {
 	group := q.t.Desc.Placement.Group.ID
-	whole := true
-	for _, s := range command.OrderSpans(q.read.Spans, q.read.Table) {
+	return command.AllSpans(&q.worker.Env, q.read.Spans, q.read.Table, func(s command.Span) (bool, error) {
+		whole := true
 		s = schema.GroupRange(q.t.Desc, s, group)
 		for _, move := range q.visibleState.Outgoing {
 			lower, upper := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.Start), stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, s.End)
@@ -114,8 +114,8 @@ func (q *Query) wholeGroups() (bool, error) {
 				return false, err
 			}
 		}
-	}
-	return true, nil
+		return true, nil
+	})
 }
 
 // joinsIntents is hasIntents for what a read of the newest state is to join.
@@ -123,17 +123,34 @@ func (q *Query) joinsIntents() bool {
 	if len(q.read.Spans) == 0 || q.m.intents.Count() == 0 || !q.t.Desc.Grouped() {
 		return false
 	}
-	prog, failure := q.m.Programs.Get(q.read.Program)
-	if failure != nil || len(prog.Joins) == 0 {
+	tables := q.joinedTables()
+	if len(tables) == 0 {
 		return false
 	}
 	var spans []command.Span
-	for _, s := range command.OrderSpans(q.read.Spans, q.read.Table) {
-		for i := range prog.Joins {
-			spans = append(spans, schema.GroupRange(q.t.Desc, s, prog.Joins[i].Table))
+	for _, s := range command.SpanSet(command.OrderSpans(q.read.Spans, q.read.Table)).Cover(maxJoinedSpans/len(tables) + 1) {
+		for _, t := range tables {
+			spans = append(spans, schema.GroupRange(q.t.Desc, s, t))
 		}
 	}
 	return q.newest.hasIntents(nil, spans)
+}
+
+// maxJoinedSpans is about how many ranges joinsIntents asks for. Beyond that they have the groups between them, too.
+const maxJoinedSpans = 1 << 12
+
+// joinedTables are those that the read may join. A large program is not decoded for that: here nothing could end it, and no
+// budget would count it.
+func (q *Query) joinedTables() (tables []object.TableID) {
+	if len(q.read.Program) > compute.MaxBoundedBytes {
+		return q.schema.Members[q.t.Desc.Placement.Group.ID]
+	}
+	if prog, failure := q.m.Programs.Get(q.read.Program); failure == nil {
+		for i := range prog.Joins {
+			tables = append(tables, prog.Joins[i].Table)
+		}
+	}
+	return tables
 }
 
 // pair takes the object in Env.Row with all that it is joined with.
@@ -315,6 +332,9 @@ func (t *joinedTable) forget(held *memory.Hold) {
 // walk calls visit for the objects of a table in the group whose keys go on with some bytes: with each in
 // the row, and its size.
 func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
+	if err := j.q.worker.Env.Spend(command.SeekWork); err != nil {
+		return err
+	}
 	start := object.NewID(t.Table, slices.Concat(j.group, key))
 	it, err := j.state.Walk(command.Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}, false)
 	if err != nil {

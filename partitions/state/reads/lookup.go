@@ -1,7 +1,6 @@
 package reads
 
 import (
-	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -13,21 +12,20 @@ import (
 )
 
 // lookUp narrows a read to what its look-up finds.
-func (q *Query) lookUp(ctx context.Context) error {
-	l := q.read.Lookup
+func (q *Query) lookUp() error {
+	l, env := q.read.Lookup, &q.worker.Env
 	first := q.gather.FirstOf()
 	var needed datum.Columns
 	if q.visibleState.Plain() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
 		needed = q.prog.Needed
 	}
 	if l.Order == 0 || first == 0 || len(l.Spans) != 1 || !q.visibleState.Plain() || q.prog.Unsteady {
-		return indexes.Narrow(ctx, &q.visibleState.State, q.t, l, q.prog, needed, q.m.Config.GroupBytes)
+		return indexes.Narrow(env, &q.visibleState.State, q.t, l, q.prog, needed, q.m.Config.GroupBytes)
 	}
-	f, err := indexes.Find(ctx, &q.visibleState.State, q.t, l, needed, q.m.Config.GroupBytes)
+	f, err := indexes.Find(env, &q.visibleState.State, q.t, l, needed, q.m.Config.GroupBytes)
 	if f == nil || err != nil {
 		return err
 	}
-	q.worker.Env.Interrupt = ctx
 	looked, whole, err := f.First(first, func(id object.ID, r objects.Record) (bool, error) {
 		if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
 			return false, nil
@@ -42,6 +40,5 @@ func (q *Query) lookUp(ctx context.Context) error {
 		return err
 	}
 	q.looked = looked
-	q.visibleState.Only(f.Found)
-	return nil
+	return q.visibleState.Only(env, f.Found)
 }

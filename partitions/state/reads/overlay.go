@@ -6,8 +6,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
@@ -17,9 +19,12 @@ import (
 type overlay []command.Overlaid
 
 // check refuses overlays that no executor sends.
-func (o overlay) check(t *schema.Table) error {
+func (o overlay) check(env *expr.Env, t *schema.Table) error {
 	row := make([]datum.Datum, t.Columns)
 	for i := range o {
+		if err := env.Spend(compute.RowWork + int64(t.Columns)); err != nil {
+			return err
+		}
 		if o[i].ID.Table() != t.Desc.ID || i > 0 && o[i-1].ID >= o[i].ID {
 			return pgerror.New(pgerror.InternalError, "malformed overlay: objects out of order, or of another table")
 		}
@@ -147,7 +152,7 @@ func (q *Query) lookAtBoth(w *objects.Walker, o *command.Overlaid, before int) (
 		}
 	}
 	if o.Row == nil {
-		return o.ID, nil
+		return o.ID, q.worker.Env.Spend(compute.RowWork)
 	}
 	return o.ID, q.look(own)
 }

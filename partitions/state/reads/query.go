@@ -301,6 +301,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		q.desk = q.m.desk()
 		q.worker, q.scope, q.reader.Arrays = &q.desk.worker, &q.desk.scope, &q.desk.worker
 	}
+	q.worker.Env.Interrupt = ctx
 	if !q.tail.found {
 		var err error
 		if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
@@ -308,7 +309,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		}
 	}
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
-		home, err := q.schema.HasAll(q.visibleState.Reader, q.t, q.read.Spans)
+		home, err := q.schema.HasAll(&q.worker.Env, q.visibleState.Reader, q.t, q.read.Spans)
 		if err != nil || !home {
 			q.refusal = &command.Refusal{Reason: command.Elsewhere}
 			return err
@@ -340,14 +341,17 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		}
 	}
 	if len(q.read.Targets) > 0 {
-		return q.resolve(ctx)
+		return q.resolve()
 	}
 	if err := q.readTail(); err != nil || q.tail.found {
 		return err
 	}
-	q.spans = command.OrderSpans(q.read.Spans, q.read.Table)
+	var err error
+	if q.spans, err = command.OrderSpansLong(ctx, q.read.Spans, q.read.Table); err != nil {
+		return err
+	}
 	if q.read.Lookup != nil {
-		if err := q.lookUp(ctx); err != nil {
+		if err := q.lookUp(); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state/compute"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -24,9 +25,8 @@ type sketch struct {
 	changed      []*sketchCell         // of spans, ascending
 	bytes        int                   // of the rows that are kept
 	print        conflicts.Fingerprint // of the objects in the spans
-	looked       int
-	kept         int          // bytes of rows and changes
-	held         *memory.Hold // what is beyond freeSketchBytes is taken from it
+	kept         int                   // bytes of rows and changes
+	held         *memory.Hold          // what is beyond freeSketchBytes is taken from it
 }
 
 type sketchCell struct {
@@ -61,10 +61,10 @@ func (s *sketch) Object(id object.ID) (*writes.Cell, error) {
 	if c := s.cells[id]; c != nil {
 		return &c.Cell, nil
 	}
-	if err := s.alive(); err != nil {
-		return nil, err
-	}
 	r, found, err := s.visibleState.Object(id)
+	if err == nil {
+		err = s.spend(command.SeekWork + len(r.Row))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -87,13 +87,8 @@ func makeSketchCell(id object.ID, found bool, r objects.Record, own *command.Ove
 	return c
 }
 
-// alive ends the call with its context, at the first object already: a statement may ask many partitions.
-func (s *sketch) alive() error {
-	if s.looked++; s.looked%256 == 1 {
-		return s.ctx.Err()
-	}
-	return nil
-}
+// spend ends the call with its context, at the first object already: a statement may ask many partitions.
+func (s *sketch) spend(work int) error { return s.o.Worker.Env.Spend(int64(work)) }
 
 // Marker is of schema.Source. What the overlay has deleted is the partition's.
 func (s *sketch) Marker(id object.ID) (stored.Marker, bool, error) {
@@ -111,6 +106,9 @@ func (s *sketch) Arrived(move object.LocationVersion, id object.ID) (bool, error
 // Scan is of writes.Store. It visits what the state and the overlay have in
 // the span together.
 func (s *sketch) Scan(span command.Span, each func(*writes.Cell, int) (bool, error)) (err error) {
+	if err := s.spend(command.SeekWork); err != nil {
+		return writes.StorageError(err)
+	}
 	w, err := s.visibleState.Walk(span, false)
 	if err != nil {
 		return writes.StorageError(err)
@@ -147,7 +145,7 @@ func (s *sketch) Scan(span command.Span, each func(*writes.Cell, int) (bool, err
 // visit visits what comes first: the state's object, the overlay's, or where the order
 // is 0 that of both.
 func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each func(*writes.Cell, int) (bool, error)) (more bool, err error) {
-	if err := s.alive(); err != nil {
+	if err := s.spend(compute.RowWork + len(w.Record.Row)); err != nil {
 		return false, writes.StorageError(err)
 	}
 	var c *sketchCell

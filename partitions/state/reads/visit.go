@@ -20,7 +20,7 @@ import (
 func (q *Query) applyView(ctx context.Context, chunk *command.Chunk) error {
 	v := &q.read.View
 	q.overlay = v.Overlay
-	if err := q.overlay.check(q.t); err != nil {
+	if err := q.overlay.check(&q.worker.Env, q.t); err != nil {
 		return err
 	}
 	if v.Checks == nil {
@@ -39,16 +39,13 @@ func (q *Query) applyView(ctx context.Context, chunk *command.Chunk) error {
 }
 
 // resolve finds the named objects, or refuses the read.
-func (q *Query) resolve(ctx context.Context) error {
+func (q *Query) resolve() error {
 	if q.read.View.Track {
 		q.revisions, q.used = make([]object.Revision, len(q.read.Targets)), make([]command.Used, len(q.read.Targets))
 	}
 	q.targets = make([]target, 0, len(q.read.Targets))
 	kept := 0
 	for i := range q.read.Targets {
-		if i%256 == 255 && ctx.Err() != nil {
-			return ctx.Err()
-		}
 		if err := q.resolveOne(i, &kept); err != nil {
 			return err
 		}
@@ -73,6 +70,9 @@ func (q *Query) resolveOne(i int, kept *int) error {
 		return pgerror.New(pgerror.InternalError, "malformed read: object of another table")
 	}
 	r, found, err := q.visibleState.Object(t.ID)
+	if err == nil && len(q.read.Targets) > 1 {
+		err = q.worker.Env.Spend(command.SeekWork + int64(len(r.Row)))
+	}
 	if err != nil {
 		return err
 	}
@@ -179,6 +179,9 @@ func (q *Query) visitSpan() (err error) {
 	s := &q.spans[0]
 	if q.read.Reverse {
 		s = &q.spans[len(q.spans)-1]
+	}
+	if err := q.worker.Env.Spend(command.SeekWork); err != nil {
+		return err
 	}
 	w, err := q.visibleState.Walk(*s, q.read.Reverse)
 	if err != nil {

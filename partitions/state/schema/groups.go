@@ -7,7 +7,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
@@ -66,16 +65,6 @@ func (v *Schema) hasGroup(src Source, t *Table, id object.ID) (bool, error) {
 		return m.Kind == stored.Vacant, err
 	}
 	return v.Home(t, id), nil
-}
-
-// hasGroups reports whether all spans are of groups that live here. Each is of one group.
-func (v *Schema) hasGroups(r storage.Reader, t *Table, spans []command.Span) (bool, error) {
-	for _, s := range command.OrderSpans(spans, t.Desc.ID) {
-		if has, err := v.hasGroup(stored.In(r), t, s.Start); err != nil || !has {
-			return false, err
-		}
-	}
-	return true, nil
 }
 
 // GroupSpans are where the rows of a group are.

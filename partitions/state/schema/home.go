@@ -2,6 +2,7 @@ package schema
 
 import (
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/stored"
@@ -16,23 +17,24 @@ import (
 // object back, or ends its exception, removes it. So rows and markers of one state together
 // are all that there is at that moment. The first such marker is enough to know, and those of
 // other kinds are not left at an object's home.
-func (v *Schema) HasAll(r storage.Reader, t *Table, spans []command.Span) (bool, error) {
+//
+// env is as for command.AllSpans.
+func (v *Schema) HasAll(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
 	if t.Desc.Grouped() {
-		return v.hasGroups(r, t, spans)
+		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each is of one group
+			return v.hasGroup(stored.In(r), t, s.Start)
+		})
 	}
 	if !t.Desc.Placement.Static {
 		return false, nil
 	}
-	for _, s := range command.OrderSpans(spans, t.Desc.ID) {
+	return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) {
 		if !v.Slots.owns(t.Desc.Slot(s.Start)) {
 			return false, nil
 		}
 		left, err := hasLeft(r, s)
-		if err != nil || left {
-			return false, err
-		}
-	}
-	return true, nil
+		return !left, err
+	})
 }
 
 // hasLeft reports whether a marker in a span says that an object is elsewhere.

@@ -7,7 +7,7 @@ import (
 
 // runSpans updates or deletes what is in the spans, up to the bounds of one entry.
 func (o *Writing) runSpans() error {
-	spans := command.OrderSpans(o.Write.Spans, o.Write.Table)
+	spans, err := command.OrderSpansLong(o.Worker.Env.Interrupt, o.Write.Spans, o.Write.Table)
 	for i, s := range spans {
 		stopped, err := o.runSpan(s)
 		if stopped != "" {
@@ -17,7 +17,7 @@ func (o *Writing) runSpans() error {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 // runSpan goes through one span. It returns where it stopped, at a bound or behind the
