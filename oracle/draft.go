@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -233,6 +234,7 @@ func (d *Draft) add(s step, next *catalog.Snapshot, to numbers) {
 	d.changes += len(s.versions)
 	d.bytes += stepBytes + int64(len(s.command.append(nil)))
 	for id := range s.versions {
+		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // several times their encoding
 		if d.public.Tables[id] == nil && d.own[id] == nil {
 			d.made = append(d.made, id)
 			d.own[id] = next.Tables[id]

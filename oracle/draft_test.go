@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -302,6 +303,18 @@ func TestDraftIsBounded(t *testing.T) {
 	make(d, 2)
 	if _, err := d.Prepare(ctx, true); err != nil {
 		t.Errorf("two large tables: %v", err)
+	}
+}
+
+// A step keeps a descriptor, whose columns take more in memory than where they are encoded.
+func TestDraftCountsColumns(t *testing.T) {
+	o := startOracle(t)
+	d, spec := o.newDraft(1), tableSpec("t", true)
+	for c := range 1000 {
+		spec.Table.Columns = append(spec.Table.Columns, catalog.Column{Name: fmt.Sprint("c", c), Type: datum.Text})
+	}
+	if _, _, err := d.CreateTable(o.ctx(), spec); err != nil || d.Bytes() < 1000*int64(unsafe.Sizeof(catalog.Column{})) {
+		t.Errorf("%d bytes, %v", d.Bytes(), err)
 	}
 }
 
