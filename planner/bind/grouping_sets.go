@@ -155,7 +155,12 @@ func (b *Binder) groupList(e ast.Expr, sel *selection) ([]int, error) {
 }
 
 func (sel *selection) inAllSets(group int) bool {
-	return !slices.ContainsFunc(sel.sets, func(set []int) bool { return !slices.Contains(set, group) })
+	return !slices.ContainsFunc(sel.sets, func(set []int) bool { return !inSet(set, group) })
+}
+
+func inSet(set []int, group int) bool {
+	_, found := slices.BinarySearch(set, group)
+	return found
 }
 
 // grouping binds GROUPING(...): what stands for it is a column until the sets are known.
@@ -198,6 +203,9 @@ func (b *Binder) withGroupings(x expr.Expr, sel *selection) (expr.Expr, error) {
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil
 		}
+		if err := b.growBy(len(sel.sets) * int(datum.SlotBytes)); err != nil { // it has a value for each
+			return nil, err
+		}
 		return sel.groupingValue(&sel.aggregates.groupings[c.Index-groupingBase])
 	})
 }
@@ -220,7 +228,7 @@ func (sel *selection) groupingValue(g *grouping) (expr.Expr, error) {
 		mask := int64(0)
 		for _, place := range places {
 			mask <<= 1
-			if !slices.Contains(set, place) {
+			if !inSet(set, place) {
 				mask |= 1
 			}
 		}

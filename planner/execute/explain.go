@@ -39,8 +39,15 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 			facts.Sizes[id] = size.Objects
 		}
 	}
-	lines := x.Text(facts)
-	e.facts.details = nil
+	lines, err := x.TextWithin(facts, func(bytes int) error {
+		if err := e.env.Spend(int64(bytes)); err != nil {
+			return err
+		}
+		return e.held.Add(ctx, int64(bytes))
+	})
+	if e.facts.details = nil; err != nil {
+		return err
+	}
 	out := make([][]datum.Datum, len(lines))
 	for i, line := range lines {
 		out[i] = []datum.Datum{datum.NewText(line)}

@@ -21,21 +21,42 @@ const (
 // Text returns the plan as EXPLAIN shows it: lines, or one text in formats for programs. facts may be nil:
 // then it says what follows from the statement alone.
 func (e *Explain) Text(facts *Facts) []string {
-	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose}
+	lines, _ := e.TextWithin(facts, func(int) error { return nil })
+	return lines
+}
+
+// TextWithin is Text that tells take of the memory that it uses, and ends with its error. A text can be far larger than its plan:
+// lines are indented by their depth, and each sort shows the expressions of its keys again.
+func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string, error) {
+	m := &meter{take: take}
+	x := &explainer{plan: e.Plan, facts: facts, verbose: e.Verbose, meter: m}
 	top := x.root(e.Plan.Root)
 	top.inputs = append(top.inputs, x.apart()...)
 	summary := e.Plan.summary(facts, e.Verbose, !e.NoSummary)
 	if e.Format == TextFormat {
-		t := &textWriter{explain: e, facts: facts}
+		t := &textWriter{explain: e, facts: facts, meter: m}
 		t.node(top, 0)
 		for _, f := range summary {
 			t.field(f, 0)
 		}
-		return t.lines
+		return t.lines, m.err
 	}
-	w := &structWriter{yaml: e.Format == YAMLFormat}
+	w := &structWriter{yaml: e.Format == YAMLFormat, meter: m}
 	w.list([]any{append(fields{{name: "Plan", value: e.object(top, facts, "")}}, summary...)}, 0)
-	return []string{strings.TrimPrefix(w.String(), "\n")}
+	return []string{strings.TrimPrefix(w.text.String(), "\n")}, m.err
+}
+
+// meter counts the memory of a text. After an error nothing more is made of it.
+type meter struct {
+	take func(bytes int) error
+	err  error
+}
+
+func (m *meter) allows(bytes int) bool {
+	if m.err == nil {
+		m.err = m.take(bytes)
+	}
+	return m.err == nil
 }
 
 // numbers are the estimates of a node, and what was measured.
@@ -51,14 +72,20 @@ type textWriter struct {
 	explain *Explain
 	facts   *Facts
 	lines   []string
+	meter   *meter
 }
 
 func (t *textWriter) line(indent int, format string, args ...any) {
-	t.lines = append(t.lines, strings.Repeat(" ", indent)+fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); t.meter.allows(indent + len(text)) {
+		t.lines = append(t.lines, strings.Repeat(" ", indent)+text)
+	}
 }
 
 // node writes a node whose text begins at an indent, with an arrow unless it is the topmost.
 func (t *textWriter) node(n *node, indent int) {
+	if t.meter.err != nil {
+		return
+	}
 	arrow, below := "", indent+2
 	if indent > 0 {
 		arrow, below = "->  ", indent+6
@@ -166,11 +193,21 @@ func (e *Explain) object(n *node, facts *Facts, relationship string) fields {
 
 // structWriter writes objects as JSON or as YAML, as PostgreSQL lays them out.
 type structWriter struct {
-	strings.Builder
-	yaml bool
+	text  strings.Builder
+	yaml  bool
+	meter *meter
+}
+
+func (w *structWriter) write(s string) {
+	if w.meter.allows(2 * len(s)) { // the text is copied as it grows
+		w.text.WriteString(s)
+	}
 }
 
 func (w *structWriter) value(v any, depth int) {
+	if w.meter.err != nil {
+		return
+	}
 	switch v := v.(type) {
 	case fields:
 		w.object(v, depth)
@@ -183,7 +220,7 @@ func (w *structWriter) value(v any, depth int) {
 		}
 		w.list(list, depth)
 	case float64:
-		w.WriteString(strconv.FormatFloat(v, 'f', 3, 64))
+		w.write(strconv.FormatFloat(v, 'f', 3, 64))
 	default:
 		w.plain(v)
 	}
@@ -195,7 +232,7 @@ func (w *structWriter) plain(v any) {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if e.Encode(v) == nil {
-		w.WriteString(strings.TrimSuffix(b.String(), "\n"))
+		w.write(strings.TrimSuffix(b.String(), "\n"))
 	}
 }
 
@@ -205,23 +242,23 @@ func (w *structWriter) object(o fields, depth int) {
 			if i > 0 {
 				w.newline(depth)
 			}
-			w.WriteString(f.name + ": ")
+			w.write(f.name + ": ")
 			w.below(f.value, depth+1)
 		}
 		return
 	}
-	w.WriteString("{")
+	w.write("{")
 	for i, f := range o {
 		if i > 0 {
-			w.WriteString(",")
+			w.write(",")
 		}
 		w.newline(depth + 1)
 		w.plain(f.name)
-		w.WriteString(": ")
+		w.write(": ")
 		w.value(f.value, depth+1)
 	}
 	w.newline(depth)
-	w.WriteString("}")
+	w.write("}")
 }
 
 // below writes a value of YAML: what has parts begins on a line of its own.
@@ -236,21 +273,25 @@ func (w *structWriter) list(list []any, depth int) {
 	if w.yaml {
 		for _, v := range list {
 			w.newline(depth)
-			w.WriteString("- ")
+			w.write("- ")
 			w.value(v, depth+1)
 		}
 		return
 	}
-	w.WriteString("[")
+	w.write("[")
 	for i, v := range list {
 		if i > 0 {
-			w.WriteString(",")
+			w.write(",")
 		}
 		w.newline(depth + 1)
 		w.value(v, depth+1)
 	}
 	w.newline(depth)
-	w.WriteString("]")
+	w.write("]")
 }
 
-func (w *structWriter) newline(depth int) { w.WriteString("\n" + strings.Repeat("  ", depth)) }
+func (w *structWriter) newline(depth int) {
+	if w.meter.err == nil {
+		w.write("\n" + strings.Repeat("  ", depth))
+	}
+}

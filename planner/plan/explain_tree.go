@@ -12,11 +12,12 @@ import (
 
 // node is a part of a plan as EXPLAIN shows it, in PostgreSQL's words. What partitions do is below a Gather.
 type node struct {
-	kind   string // "Hash Join"
-	title  string // of the text, where that says more: "Hash Left Join"
-	on     string // the relation, as the text names it
-	fields []field
-	inputs []*node
+	kind    string // "Hash Join"
+	title   string // of the text, where that says more: "Hash Left Join"
+	on      string // the relation, as the text names it
+	fields  []field
+	counted int // of fields, by the meter
+	inputs  []*node
 	// label stands above the node in the text: "SubPlan 1".
 	label string
 	stage Stage // that was measured; nil: none
@@ -53,6 +54,7 @@ type explainer struct {
 	plan    *Plan
 	facts   *Facts
 	verbose bool
+	meter   *meter
 }
 
 // over makes a node above another. Its rows are as many, until something else is said.
@@ -82,7 +84,28 @@ func (n *node) works(rows float64, first bool) *node {
 	return n
 }
 
+// stage makes the node of a stage, and counts its texts.
 func (x *explainer) stage(s Stage) *node {
+	if x.meter.err != nil {
+		return &node{}
+	}
+	n := x.nodeOf(s)
+	for _, f := range n.fields[n.counted:] {
+		switch v := f.value.(type) {
+		case string:
+			x.meter.allows(len(v))
+		case []string:
+			for _, text := range v {
+				x.meter.allows(len(text))
+			}
+		}
+	}
+	n.counted = len(n.fields)
+	return n
+}
+
+// nodeOf makes the node of a stage over those of its inputs.
+func (x *explainer) nodeOf(s Stage) *node {
 	switch s := s.(type) {
 	case *Scan:
 		return x.scan(s)
@@ -109,13 +132,15 @@ func (x *explainer) stage(s Stage) *node {
 		n := over("Aggregate", s, x.stage(s.Input)).works(0, false)
 		n.title = "HashAggregate"
 		n.tell("Strategy", "Hashed")
-		n.say("Group Key", labels(s.Input, s.Columns))
+		n.say("Group Key", x.labels(s.Input, s.Columns))
 		x.used(n, s)
 		return n
 	case *Sort:
 		n := x.stage(s.Input)
 		n = over("Sort", s, n).works(2*n.rows, true)
-		n.say("Sort Key", orderKeys(s.Order, s.Input))
+		if x.meter.err == nil {
+			n.say("Sort Key", orderKeys(s.Order, s.Input))
+		}
 		x.used(n, s)
 		return n
 	case *Limit:
@@ -232,7 +257,7 @@ func (x *explainer) setOperation(s *SetOperation) *node {
 		n = over("Aggregate", s, n).works(n.rows, true)
 		n.title = "HashAggregate"
 		n.tell("Strategy", "Hashed")
-		n.say("Group Key", labels(s.Left, s.Width()))
+		n.say("Group Key", x.labels(s.Left, s.Width()))
 		x.used(n, s)
 		return n
 	}
@@ -540,7 +565,10 @@ func texts(list []expr.Expr) []string {
 	return out
 }
 
-func labels(s Stage, columns int) []string {
+func (x *explainer) labels(s Stage, columns int) []string {
+	if x.meter.err != nil {
+		return nil
+	}
 	out := make([]string, min(columns, maxListed))
 	for i := range out {
 		out[i] = label(s, i)
