@@ -95,6 +95,15 @@ func TestGrowthTakesMemory(t *testing.T) {
 	}
 }
 
+// TestSlidingExtremeCountsOnce: the partial states of a frame that slides share their greatest value.
+func TestSlidingExtremeCountsOnce(t *testing.T) {
+	run, _ := smallSession(t)
+	if err := run(`SELECT length(max(CASE g WHEN 500 THEN repeat('x', 50000) END)
+		OVER (ORDER BY g ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING EXCLUDE CURRENT ROW)) FROM generate_series(1, 500) g`); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestPreparedPlansTakeMemory: a prepared statement holds what its plan takes, also when its view has grown.
 func TestPreparedPlansTakeMemory(t *testing.T) {
 	run, account := smallSession(t)

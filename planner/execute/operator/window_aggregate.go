@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -158,7 +160,12 @@ func (w *windowAggregate) flip(p *slider, s span) error {
 			return err
 		}
 		state := acc.AppendPartial(nil)
-		if size += RowBytes(state); size > p.frontBytes {
+		if n := len(p.front); n > 0 && slices.Equal(state, p.front[n-1]) { // as of most rows for min and max, whose values may be long
+			state, size = p.front[n-1], size+datum.SlotBytes
+		} else {
+			size += RowBytes(state)
+		}
+		if size > p.frontBytes {
 			if err := w.hold(&p.frontBytes, size); err != nil {
 				return err
 			}
