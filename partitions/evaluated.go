@@ -32,8 +32,10 @@ func executeEvaluated(ctx context.Context, replicas []*replica, commands []joint
 		if replicas[i].machine.Bounded(c.body) {
 			continue
 		}
-		v, err := newEvaluation(replicas[i], c.body)
-		if err != nil {
+		v, err := newEvaluation(ctx, replicas[i], c.body)
+		if err != nil && pgerror.As(err) == nil {
+			return nil, err
+		} else if err != nil {
 			return answerTo(commands, i, &command.Vote{Err: pgerror.As(err)}), nil
 		}
 		list[i], reads = v, append(reads, v.reads)

@@ -66,7 +66,7 @@ type change struct {
 	bytes  int // that it counts for, entries of indexes included
 }
 
-func newEvaluation(r *replica, body command.Body) (*evaluation, error) {
+func newEvaluation(ctx context.Context, r *replica, body command.Body) (*evaluation, error) {
 	v := &evaluation{r: r, body: body, held: r.cfg.hold()}
 	switch b := body.(type) {
 	case *command.Write:
@@ -89,18 +89,18 @@ func newEvaluation(r *replica, body command.Body) (*evaluation, error) {
 		v.room = v.atOnce(1)
 	}
 	var objects []object.ID
-	var spans []command.Span
-	for i := range v.part.Ranges {
-		spans = append(spans, command.OrderSpans(v.part.Ranges[i].Spans, v.part.Ranges[i].Table)...)
-	}
+	ranges := v.part.Ranges
 	if v.write != nil {
 		v.seed = v.write.Context.Seed
-		spans = append(spans, command.OrderSpans(v.write.Spans, v.write.Table)...)
+		ranges = append(slices.Clip(ranges), command.Range{Table: v.write.Table, Spans: v.write.Spans})
 		for i := range v.write.Targets {
 			objects = append(objects, v.write.Targets[i].ID)
 		}
 	}
-	set := command.NewSpanSet(spans)
+	set, err := command.SpansOf(ctx, ranges)
+	if err != nil {
+		return nil, err
+	}
 	v.reads, v.locks = r.admission.read(r.id, objects, set), rangeLocks(set)
 	return v, nil
 }

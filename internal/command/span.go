@@ -66,9 +66,12 @@ func OrderSpans(spans []Span, t object.TableID) []Span {
 	return merged
 }
 
+// fewSpans are ordered in a few milliseconds.
+const fewSpans = 1 << 13
+
 // OrderSpansLong is OrderSpans for a list that may be long, until stop ends it. The list must never change.
 func OrderSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
-	if len(spans) <= 1<<13 {
+	if len(spans) <= fewSpans {
 		return OrderSpans(spans, t), nil
 	}
 	return turns.Aside(stop, func() ([]Span, error) { return OrderSpans(spans, t), nil })
@@ -117,6 +120,25 @@ func NewSpanSet(spans []Span) SpanSet {
 		}
 	}
 	return set
+}
+
+// SpansOf is the set of the spans of ranges, until stop ends it. They must never change.
+func SpansOf(stop turns.Stopper, ranges []Range) (SpanSet, error) {
+	count := 0
+	for i := range ranges {
+		count += len(ranges[i].Spans)
+	}
+	gather := func() (SpanSet, error) {
+		var spans []Span
+		for i := range ranges {
+			spans = append(spans, OrderSpans(ranges[i].Spans, ranges[i].Table)...)
+		}
+		return NewSpanSet(spans), nil
+	}
+	if count <= fewSpans {
+		return gather()
+	}
+	return turns.Aside(stop, gather)
 }
 
 // from returns the spans that end behind an id.

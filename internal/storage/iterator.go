@@ -9,21 +9,23 @@ import (
 // there is a key; where there is none, Err tells whether that is the end or an
 // error.
 type Iterator struct {
-	store  *Store
-	it     *pebble.Iterator
-	prefix *prefix
-	part   []byte
-	shared *sharedSnapshot // that takes the iterator back; nil: none
-	buf    []byte
-	err    error
+	store   *Store
+	it      *cursor
+	prefix  *prefix
+	part    []byte
+	shared  *sharedSnapshot // that takes the iterator back; nil: none
+	buf     []byte
+	err     error
+	refused bool // by a Meter, in the midst of a move
 }
 
 // newIterator makes an iterator; the caller has entered the store.
 func newIterator(s *Store, r pebble.Reader, p *prefix, part, lower, upper []byte) (*Iterator, error) {
-	opts := new(pebble.IterOptions)
+	it := new(cursor)
+	opts := &pebble.IterOptions{SkipPoint: it.pass}
 	opts.LowerBound, opts.UpperBound = bounds(p, part, lower, upper)
-	it, err := r.NewIter(opts)
-	if err != nil {
+	var err error
+	if it.Iterator, err = r.NewIter(opts); err != nil {
 		return nil, classify(err)
 	}
 	s.handles.Add(1)
@@ -40,31 +42,31 @@ func bounds(p *prefix, part, lower, upper []byte) (from, to []byte) {
 }
 
 // First moves to the first key.
-func (i *Iterator) First() bool { return i.it.First() }
+func (i *Iterator) First() bool { return i.move((*pebble.Iterator).First) }
 
 // Last moves to the last key.
-func (i *Iterator) Last() bool { return i.it.Last() }
+func (i *Iterator) Last() bool { return i.move((*pebble.Iterator).Last) }
 
 // Next moves to the next key.
-func (i *Iterator) Next() bool { return i.it.Next() }
+func (i *Iterator) Next() bool { return i.move((*pebble.Iterator).Next) }
 
 // Prev moves to the key before.
-func (i *Iterator) Prev() bool { return i.it.Prev() }
+func (i *Iterator) Prev() bool { return i.move((*pebble.Iterator).Prev) }
 
 // SeekGE moves to the first key that is not less than key.
 func (i *Iterator) SeekGE(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
-	return i.it.SeekGE(i.buf)
+	return i.move(func(it *pebble.Iterator) bool { return it.SeekGE(i.buf) })
 }
 
 // SeekLT moves to the last key that is less than key.
 func (i *Iterator) SeekLT(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
-	return i.it.SeekLT(i.buf)
+	return i.move(func(it *pebble.Iterator) bool { return it.SeekLT(i.buf) })
 }
 
 // Valid reports whether the iterator is at a key.
-func (i *Iterator) Valid() bool { return i.it.Valid() }
+func (i *Iterator) Valid() bool { return !i.refused && i.it.Valid() }
 
 // Key returns the key. It is valid until the iterator moves.
 func (i *Iterator) Key() []byte { return i.it.Key()[maxKeyPrefixLen+len(i.part):] }
@@ -95,7 +97,7 @@ func (i *Iterator) Close() error {
 	if i.it == nil {
 		return i.err
 	}
-	if i.shared == nil || !i.shared.keep(i.it) {
+	if i.it.meter = nil; i.shared == nil || i.refused || !i.shared.keep(i.it) {
 		if err := classify(i.it.Close()); i.err == nil {
 			i.err = err
 		}

@@ -11,7 +11,7 @@ import (
 type sharedSnapshot struct {
 	snap  *pebble.Snapshot
 	users atomic.Int32
-	idle  atomic.Pointer[pebble.Iterator]
+	idle  atomic.Pointer[cursor]
 }
 
 // Snapshots pins the content of several spaces. Those that are parts of one are pinned at one moment.
@@ -57,7 +57,7 @@ func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterato
 }
 
 // keep keeps an iterator for the next one who wants one. It reports whether it does.
-func (h *sharedSnapshot) keep(it *pebble.Iterator) bool {
+func (h *sharedSnapshot) keep(it *cursor) bool {
 	return it.Error() == nil && h.idle.CompareAndSwap(nil, it)
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -160,5 +162,32 @@ func TestOpenReadsHoldTheirRequest(t *testing.T) {
 	defer q.Close()
 	if q.Held() != 1<<20 {
 		t.Errorf("%d bytes are held", q.Held())
+	}
+}
+
+// deleteFirst deletes the objects with the ids below n.
+func deleteFirst(f *fixture, n int) {
+	for some := range slices.Chunk(listOf(n, func(i int) command.Target { return command.Target{ID: idOf(staticTable, i)} }), 200) {
+		f.expect("delete", outcome(f.write(&command.Write{Kind: command.Delete, Table: staticTable, Targets: some})), strconv.Itoa(len(some)))
+	}
+}
+
+// So is to pass what was deleted.
+func TestPassingTheDeletedLooksAtTheContext(t *testing.T) {
+	const many = 20_000
+	f := newIndexed(t)
+	for id := 0; id < many; id += 200 {
+		f.write(createMany(id, id+200))
+	}
+	deleteFirst(f, many)
+	whole := wholeTable(staticTable)
+	for name, run := range map[string]func(context.Context, *fixture) error{
+		"read":   reading(command.Read{Spans: whole}, command.Program{}),
+		"delete": deleting(command.Write{Spans: whole}, nil),
+	} {
+		ctx := &counting{Context: t.Context()}
+		if err := run(ctx, f); err != nil || ctx.looks < many/2000 {
+			t.Errorf("%s: %d looks, %v", name, ctx.looks, err)
+		}
 	}
 }

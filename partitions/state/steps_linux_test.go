@@ -57,6 +57,11 @@ func largeReads(b *testing.B) []largeRead {
 	const rows, many, long = 120_000, 500_000, 7 << 20
 	small := tableOf(b, rows, func(id int) string { return strconv.Itoa(id * 7919 % rows) })
 	large := tableOf(b, 8, func(id int) string { return strings.Repeat("ä", long/2) + strconv.Itoa(id%4) })
+	emptied := sync.OnceValue(func() *fixture {
+		f := tableOf(b, 3*rows, strconv.Itoa)()
+		deleteFirst(f, 3*rows)
+		return f
+	})
 	type (
 		read    = command.Read
 		program = command.Program
@@ -100,6 +105,8 @@ func largeReads(b *testing.B) []largeRead {
 		{"overlay", small, reading(read{View: overlay(rowOf(1, 1, "s"))}, program{Project: all})},
 		{"overlay-deleted", small, reading(read{View: deleted}, program{Project: all})},
 		{"range-spans", small, reading(checks(command.Part{Ranges: []command.Range{{Table: staticTable, Spans: absent}}}), program{})},
+		{"emptied", emptied, reading(read{}, program{Project: all})},
+		{"delete-emptied", emptied, deleting(command.Write{Spans: wholeTable(staticTable)}, nil)},
 		{"delete", small, deleting(command.Write{Spans: wholeTable(staticTable)}, nil)},
 		{"delete-spans", small, deleting(command.Write{Spans: absent}, nil)},
 		{"check-indexes", small, reading(read{CheckIndexes: true}, program{})},

@@ -115,10 +115,20 @@ func (s *Intents) reset() {
 	s.count.Store(0)
 }
 
-// Cover reports whether something of the targets or spans has an intent.
+// mostSpans are asked for one by one. Apply waits meanwhile, and nothing can end it.
+const mostSpans = 1 << 13
+
+// Cover reports whether something of the targets or spans has an intent. Of very many spans, what lies between them counts, too.
 func (s *Intents) Cover(targets []command.Target, spans []command.Span) bool {
 	if s.count.Load() == 0 {
 		return false
+	}
+	if len(spans) > mostSpans {
+		hull := spans[0]
+		for i := range spans {
+			hull.Start, hull.End = min(hull.Start, spans[i].Start), max(hull.End, spans[i].End)
+		}
+		spans = []command.Span{hull}
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -123,7 +123,7 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 	if err != nil {
 		return writes.StorageError(err)
 	}
-	defer q.gaps(&s)()
+	defer q.gaps(&s, &w.Env)()
 	if write.Home && len(write.Spans) > 0 {
 		if home, err := q.schema.HasAll(&w.Env, s.Reader, t, write.Spans); err != nil || !home {
 			answer.Refusal = &command.Refusal{Reason: command.Elsewhere}

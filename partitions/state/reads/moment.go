@@ -155,12 +155,12 @@ func (c *moment) comparison(ctx context.Context, s stored.Visible, w *compute.Wo
 }
 
 // gaps has a state remember where no objects are, since new ones often come together. The function that it returns ends
-// that.
-func (c *moment) gaps(s *stored.Visible) (end func()) {
+// that. The looks spend of m.
+func (c *moment) gaps(s *stored.Visible, m storage.Meter) (end func()) {
 	if c.space != nil { // it may change, and few are looked for
 		return func() {}
 	}
-	g := &storage.Gaps{Reader: s.Reader}
+	g := &storage.Gaps{Reader: &storage.Metered{Reader: s.Reader, Meter: m}}
 	s.Reader = g
 	return func() { _ = g.Close() }
 }

@@ -56,6 +56,7 @@ type desk struct {
 // scope is what a query sees, and what it tells of that beside rows.
 type scope struct {
 	visibleState stored.Visible
+	metered      storage.Metered // its Reader
 	overlay      overlay
 	revisions    []object.Revision
 	used         []command.Used // of the same objects
@@ -307,6 +308,8 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 		if q.visibleState, err = q.visibleStateOf(&q.read.View); err != nil {
 			return err
 		}
+		q.metered = storage.Metered{Reader: q.visibleState.Reader, Meter: &q.worker.Env}
+		q.visibleState.Reader = &q.metered
 	}
 	if q.read.Home && len(q.read.Spans) > 0 && !q.home {
 		home, err := q.schema.HasAll(&q.worker.Env, q.visibleState.Reader, q.t, q.read.Spans)

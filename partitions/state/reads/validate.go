@@ -48,9 +48,9 @@ func (q *Validating) look(ctx context.Context) (*command.Validation, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer q.gaps(&s)()
 	d := q.m.desk()
 	defer d.put()
+	defer q.gaps(&s, &d.worker.Env)()
 	c := q.comparison(ctx, s, &d.worker)
 	vote, err := q.compare(&c)
 	if err != nil {
