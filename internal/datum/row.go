@@ -53,7 +53,9 @@ const (
 // on the wire, and does not change. Values that differ in any way, also in what
 // Compare does not see, have different encodings; the same value always has the
 // same.
-func AppendDatum(dst []byte, d Datum) []byte {
+func AppendDatum(dst []byte, d Datum) []byte { return appendDatum(dst, &d) }
+
+func appendDatum(dst []byte, d *Datum) []byte {
 	switch d.kind {
 	case KindBool:
 		return append(dst, tagFalse+byte(d.n))
@@ -96,7 +98,7 @@ func AppendDatum(dst []byte, d Datum) []byte {
 	case KindArray:
 		return appendSized(append(dst, tagArray), func(b []byte) []byte { return appendArrayPayload(b, &d.x.arr) })
 	case KindRecord:
-		return appendSized(append(dst, tagRecord), func(b []byte) []byte { return appendRecordPayload(b, d) })
+		return appendSized(append(dst, tagRecord), func(b []byte) []byte { return appendRecordPayload(b, *d) })
 	case kindEncoded:
 		return append(dst, d.s...)
 	}
@@ -220,8 +222,8 @@ func appendArrayPayload(dst []byte, a *Array) []byte {
 // AppendTuple appends the encoding of a sequence of values.
 func AppendTuple(dst []byte, values []Datum) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(values)))
-	for _, v := range values {
-		dst = AppendDatum(dst, v)
+	for i := range values {
+		dst = appendDatum(dst, &values[i])
 	}
 	return dst
 }

@@ -34,7 +34,7 @@ func AppendValuesLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, e
 			e.values(values[i:])
 			return e.b, e.err
 		}
-		dst = AppendDatum(dst, values[i])
+		dst = appendDatum(dst, &values[i])
 	}
 	return dst, nil
 }

@@ -191,13 +191,8 @@ func (a *Aggregate) Step(acc Accumulator, env *Env, buf []datum.Datum) ([]datum.
 	buf = buf[:0]
 	for _, e := range a.Args {
 		buf = append(buf, datum.Datum{})
-		last := &buf[len(buf)-1]
-		v, err := fetch(e, env, last)
-		if err != nil {
+		if err := EvalTo(&buf[len(buf)-1], e, env); err != nil {
 			return buf, err
-		}
-		if v != last {
-			*last = *v
 		}
 	}
 	for i := range a.OrderBy {

@@ -228,6 +228,15 @@ func fetch(e Expr, env *Env, buf *datum.Datum) (*datum.Datum, error) {
 	return buf, err
 }
 
+// EvalTo is Eval into the place where the value is wanted. It is faster for columns: a value is too wide for registers.
+func EvalTo(to *datum.Datum, e Expr, env *Env) error {
+	v, err := fetch(e, env, to)
+	if v != to {
+		*to = *v
+	}
+	return err
+}
+
 func (c *Call) eval3(env *Env) (datum.Datum, error) {
 	var room [3]datum.Datum
 	v, err := env.AppendValues(room[:0], c.Args)

@@ -86,16 +86,17 @@ func (e *Env) pop(base int, before waiting) {
 func (e *Env) AppendValues(values []datum.Datum, list []Expr) ([]datum.Datum, error) {
 	defer e.resume(e.waiting)
 	for i, x := range list {
-		v, err := x.Eval(e)
+		values = append(values, datum.Null)
+		v := &values[len(values)-1]
+		err := EvalTo(v, x, e)
 		if err == nil && i < len(list)-1 {
-			if err = e.wait(x, &v); err == nil {
+			if err = e.wait(x, v); err == nil {
 				err = e.interruptedAt(i)
 			}
 		}
 		if err != nil {
 			return values, err
 		}
-		values = append(values, v)
 	}
 	return values, nil
 }

@@ -51,7 +51,12 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	}
 	for c, x := range n.Rows[i] {
 		var err error
-		if values[c], err = n.value(env, c, x, serial); err != nil {
+		if x != nil {
+			err = expr.EvalTo(&values[c], x, env)
+		} else {
+			values[c], err = n.serialValue(c, serial)
+		}
+		if err != nil {
 			return Created{}, err
 		}
 	}
@@ -84,13 +89,10 @@ func (n *Insert) Build(env *expr.Env, i int, input, values []datum.Datum, serial
 	return Created{ID: id, Row: row, Values: values, Serial: drawn}, err
 }
 
-// value computes the value of column c.
-func (n *Insert) value(env *expr.Env, c int, x expr.Expr, serial Serial) (datum.Datum, error) {
+// serialValue is the value of column c where the statement has no expression for it.
+func (n *Insert) serialValue(c int, serial Serial) (datum.Datum, error) {
 	col := &n.Table.Columns[c]
-	switch {
-	case x != nil:
-		return x.Eval(env)
-	case !col.Serial || col.Dropped || serial == nil:
+	if !col.Serial || col.Dropped || serial == nil {
 		return datum.Null, nil
 	}
 	v, err := serial(c)
