@@ -244,7 +244,7 @@ func TestWrongKind(t *testing.T) {
 			}
 		}
 	}
-	if NewText("x").Kind().String() != "text" || Kind(99).String() != "unknown" {
+	if x := NewText("x"); x.Kind().String() != "text" || Kind(99).String() != "unknown" {
 		t.Error("names of kinds")
 	}
 	if got := NewBytes([]byte{1, 2}).Bytes(); !bytes.Equal(got, []byte{1, 2}) {

@@ -53,7 +53,8 @@ func (k Kind) String() string {
 // Datum is one value, or NULL, which is its zero value. It is immutable and can
 // be copied freely; it is not to be compared with ==.
 //
-// An accessor of another kind than the value's returns a zero value.
+// An accessor of another kind than the value's returns a zero value. Those that are called most take a pointer: the compiler
+// would copy all of a Datum for one field.
 type Datum struct {
 	kind Kind
 	n, m int64  // numbers; the halves of a uuid; interval: microseconds, months<<32|days; see NewSmallNumeric, NewChar
@@ -229,17 +230,27 @@ type Memory struct {
 func (d Datum) Memory() Memory { return Memory{unsafe.StringData(d.s), len(d.s), d.x} }
 
 // IsNull reports whether the value is NULL.
-func (d Datum) IsNull() bool { return d.kind == KindNull }
+func (d *Datum) IsNull() bool { return d.kind == KindNull }
+
+// HasNull reports whether one of some values is NULL.
+func HasNull(values []Datum) bool {
+	for i := range values {
+		if values[i].IsNull() {
+			return true
+		}
+	}
+	return false
+}
 
 // Kind returns what the value is.
-func (d Datum) Kind() Kind { return d.kind }
+func (d *Datum) Kind() Kind { return d.kind }
 
 // Bool returns a boolean.
-func (d Datum) Bool() bool { return d.kind == KindBool && d.n != 0 }
+func (d *Datum) Bool() bool { return d.kind == KindBool && d.n != 0 }
 
 // Int returns an integer, or the number of days or microseconds of a date,
 // time, timestamp or timestamptz.
-func (d Datum) Int() int64 {
+func (d *Datum) Int() int64 {
 	if d.kind == KindInt || d.kind >= KindDate && d.kind <= KindTimestampTZ {
 		return d.n
 	}
@@ -247,7 +258,7 @@ func (d Datum) Int() int64 {
 }
 
 // Float returns a real or double precision.
-func (d Datum) Float() float64 {
+func (d *Datum) Float() float64 {
 	if d.kind != KindFloat {
 		return 0
 	}
@@ -266,7 +277,7 @@ func (d Datum) Numeric() *apd.Decimal {
 }
 
 // Text returns the string of a text, citext, json or jsonb, or the label of an enum.
-func (d Datum) Text() string {
+func (d *Datum) Text() string {
 	switch d.kind {
 	case KindText, KindJSON, KindJSONB, KindEnum, KindCIText:
 		return d.s
@@ -278,7 +289,7 @@ func (d Datum) Text() string {
 func (d Datum) Bytes() []byte { return []byte(d.ByteString()) }
 
 // ByteString returns a bytea's bytes as a string, without a copy.
-func (d Datum) ByteString() string {
+func (d *Datum) ByteString() string {
 	if d.kind != KindBytes {
 		return ""
 	}
@@ -303,7 +314,7 @@ func (d Datum) Interval() IntervalValue {
 }
 
 // Array returns an array; nil for other kinds.
-func (d Datum) Array() *Array {
+func (d *Datum) Array() *Array {
 	if d.kind != KindArray {
 		return nil
 	}

@@ -279,8 +279,8 @@ func byteOverlay(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if _, err := intArith(opInt4Add, from, n); err != nil {
 		return datum.Datum{}, err
 	}
-	head := byteWindow(s, 0, from-1).ByteString()
-	tail := byteWindow(s, max(from-1+n, 0), 1<<40).ByteString()
-	out, err := env.concat(head, by, tail)
+	head := byteWindow(s, 0, from-1)
+	tail := byteWindow(s, max(from-1+n, 0), 1<<40)
+	out, err := env.concat(head.ByteString(), by, tail.ByteString())
 	return datum.NewByteString(out), err
 }

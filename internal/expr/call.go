@@ -240,7 +240,7 @@ func EvalTo(to *datum.Datum, e Expr, env *Env) error {
 func (c *Call) eval3(env *Env) (datum.Datum, error) {
 	var room [3]datum.Datum
 	v, err := env.AppendValues(room[:0], c.Args)
-	if err != nil || c.strict && slices.ContainsFunc(v, datum.Datum.IsNull) {
+	if err != nil || c.strict && datum.HasNull(v) {
 		return datum.Datum{}, err
 	}
 	if err := env.Spend(callWork + weight(&v[0]) + weight(&v[1]) + weight(&v[2])); err != nil {
@@ -262,7 +262,7 @@ func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	args := env.stack[base:len(env.stack):len(env.stack)]
-	if c.strict && slices.ContainsFunc(args, datum.Datum.IsNull) {
+	if c.strict && datum.HasNull(args) {
 		return datum.Datum{}, nil
 	}
 	v, err := c.many(env, args)

@@ -171,7 +171,8 @@ func (k *key) value(env *expr.Env) (v datum.Datum, known bool) {
 	case k.fold == nil || v.IsNull():
 		return cut(v), true
 	}
-	b := []byte(cut(v).Text())
+	short := cut(v)
+	b := []byte(short.Text())
 	for i, c := range b {
 		if c >= utf8.RuneSelf {
 			return v, false

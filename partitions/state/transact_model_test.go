@@ -520,7 +520,8 @@ func (b *bank) vote(a *attempted, p object.PartitionID, body *command.Prepare, v
 func (b *bank) delta(w *command.Write) int {
 	p := must(command.DecodeProgram(w.Program))
 	env := expr.Env{Row: []datum.Datum{datum.NewInt(0), datum.NewInt(0), datum.NewText("")}}
-	return int(must(p.Set[0].Value.Eval(&env)).Int())
+	v := must(p.Set[0].Value.Eval(&env))
+	return int(v.Int())
 }
 
 // decide is the coordinator's: once all have said yes, or one has not. It may vanish.

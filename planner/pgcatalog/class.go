@@ -220,7 +220,7 @@ func pgAttribute(r *rows) {
 				if a.collation != "" {
 					r.set("attcollation", integer(collationNamed(a.collation)))
 				}
-				if c.system != nil && t.get("typcollation").Int() != 0 {
+				if collation := t.get("typcollation"); c.system != nil && collation.Int() != 0 {
 					r.set("attcollation", integer(collationC))
 				}
 				if a.typ.IsArray() && a.typ.OID != datum.Int2Vector.OID && a.typ.OID != datum.OIDVector.OID {

@@ -105,7 +105,8 @@ func typeName(oid uint32) string {
 	case name == "":
 		return ""
 	case name[0] == '_':
-		return typeName(uint32(typeOf(oid).get("typelem").Int())) + "[]"
+		elem := typeOf(oid).get("typelem")
+		return typeName(uint32(elem.Int())) + "[]"
 	}
 	return expr.QuoteIdent(name)
 }

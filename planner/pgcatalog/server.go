@@ -107,7 +107,7 @@ func pgTablespace(r *rows) {
 // tablespaceOf is the number of a table's tablespace, which is its own; 0 where rows are placed as they are if a table
 // says nothing.
 func tablespaceOf(t *catalog.Table) object.OID {
-	if placementOptions(t).IsNull() {
+	if options := placementOptions(t); options.IsNull() {
 		return 0
 	}
 	return t.OID

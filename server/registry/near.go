@@ -79,7 +79,7 @@ func (c *choosing) findNear(ctx context.Context, wanted []near) {
 			for n, column := range wanted[k].columns {
 				key[n] = row[column]
 			}
-			if id, err := plan.GroupOf(groups, key); err == nil && !slices.ContainsFunc(key, datum.Datum.IsNull) {
+			if id, err := plan.GroupOf(groups, key); err == nil && !datum.HasNull(key) {
 				ids, places = append(ids, id), append(places, &c.near[k][i])
 			}
 		}

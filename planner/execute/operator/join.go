@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -114,10 +113,8 @@ func (r *joinRows) begin(row []datum.Datum) error {
 // keyOf evaluates the keys of a join over a row, into r.key. It is not whole where a part is NULL, which equals nothing.
 func (r *joinRows) keyOf(row []datum.Datum, keys []expr.Expr) (whole bool, err error) {
 	r.key, err = r.keyValues.evalAnew(keys, row, r.key)
-	return err == nil && isWhole(r.key), err
+	return err == nil && !datum.HasNull(r.key), err
 }
-
-func isWhole(key []datum.Datum) bool { return !slices.ContainsFunc(key, datum.Datum.IsNull) }
 
 // pair returns the left row with the next right one that matches it, or what the kind of the
 // join makes of it. It is false when there is nothing more of the left row.

@@ -136,7 +136,7 @@ func (r *filteringRows) Close() {
 
 // Filtered returns the parameters of a scan with the filters that joins have made for it.
 func (r *Runtime) Filtered(s *plan.Scan) []datum.Datum {
-	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { return !r.filters[p].IsNull() }) {
+	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { v := r.filters[p]; return !v.IsNull() }) {
 		return r.Env.Params
 	}
 	params := slices.Clone(r.Env.Params)

@@ -36,7 +36,7 @@ type mergeKey struct {
 func (k *mergeKey) eval(r *Runtime, keys []expr.Expr, row []datum.Datum) (whole bool, err error) {
 	k.held.run = r
 	k.values, err = k.held.evalAnew(keys, row, k.values)
-	return err == nil && isWhole(k.values), err
+	return err == nil && !datum.HasNull(k.values), err
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {

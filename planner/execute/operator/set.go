@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -51,7 +50,7 @@ func (t *set) add(ctx context.Context, r *Runtime, row []datum.Datum) (err error
 		if t.key, err = r.Env.AppendValues(t.key[:0], t.inner); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {
+		if !datum.HasNull(t.key) {
 			hash := t.found.hash(t.key)
 			if at, err := t.found.find(hash, t.key); at >= 0 || err != nil {
 				return err
@@ -72,7 +71,7 @@ func (t *set) test(r *Runtime, s *plan.Subquery) (datum.Datum, error) {
 		if t.key, err = r.Env.AppendValues(t.key[:0], t.outer); err != nil {
 			return datum.Datum{}, err
 		}
-		if !slices.ContainsFunc(t.key, datum.Datum.IsNull) {
+		if !datum.HasNull(t.key) {
 			if at, err := t.found.find(t.found.hash(t.key), t.key); at >= 0 || err != nil {
 				return datum.NewBool(true), err
 			}
