@@ -34,6 +34,8 @@
 // A state store cuts its table files where the first bytes of keys change (regions.go), so
 // that what grows at the ends of several tables is not rewritten with all that lies between.
 //
+// A move of an iterator may pass any number of deleted keys. Who has to heed a cancel reads through Metered.
+//
 // Memory is bounded by Options: CacheBytes plus twice MemTableBytes, for blocks that
 // were read and for what is not flushed yet. It is allocated outside of the Go heap
 // where cgo is enabled, so GOMEMLIMIT does not count it. For each group there is some
