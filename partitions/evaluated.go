@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -145,8 +146,8 @@ func (v *evaluation) stageRest(ctx context.Context, term uint64, first *command.
 		outcome, err := e.result(ctx)
 		vote, ok := outcome.(*command.Vote)
 		switch {
-		case err != nil && last:
-			return nil, err // it may be prepared
+		case last && errors.Is(err, cluster.ErrInterrupted):
+			return nil, err // it may be prepared. Other errors would tell the sender that nothing is staged.
 		case err != nil || !ok || !vote.Yes():
 			return v.abort(ctx, vote), nil
 		case last:

@@ -3,6 +3,7 @@ package partitions
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -227,6 +228,37 @@ func TestLargeRowsAreUpdatedInParts(t *testing.T) {
 	for i, row := range r.Rows {
 		if n := number(t, [][]byte{row}); n != int64(i)+1 {
 			t.Errorf("row %d is %d", i, n)
+		}
+	}
+}
+
+// A statement that is staged in several entries ends, and counts once, also where its leader hands over before the last one: sent
+// again as it is, it would wait for what it has staged itself.
+func TestStagedStatementsOutlastHandOvers(t *testing.T) {
+	nodes := newClusterIn(t, 3, 2, apart, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	fill(t, c, 2, stagedChanges+1)
+	all := costly(0)
+	all.Targets, all.Spans = nil, scanRead().Spans
+	part := command.Part{Writes: []*command.Write{all}}
+	for i := range 100 {
+		var handOver sync.WaitGroup
+		handOver.Go(func() {
+			time.Sleep(time.Duration(i%50) * 200 * time.Microsecond)
+			for _, n := range nodes {
+				if g := n.host.Group(apart(1)); g.IsLeader() {
+					_ = g.TransferLeadership(ctx, "")
+					return
+				}
+			}
+		})
+		votes, err := c.Transact(ctx, &command.Transaction{Parts: []command.Share{{Partition: 1, Part: part}, {Partition: 2, Part: part}}})
+		handOver.Wait()
+		if err != nil && pgerror.As(err).Code != pgerror.StatementCompletionUnknown || slices.ContainsFunc(votes, notYes) {
+			t.Fatalf("statement %d: %+v, %v", i, votes, err)
+		}
+		if n := valueOf(t, c, 1, 1000); n != int64(i)+1 {
+			t.Fatalf("statement %d has counted to %d: %v", i, n, err)
 		}
 	}
 }
