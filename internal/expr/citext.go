@@ -60,15 +60,26 @@ func insensitive(f fnx, flags int) fnx {
 }
 
 // literally is a regular expression that matches nothing but a text.
-func literally(s string) datum.Datum { return datum.NewText("***=" + s) }
+func literally(env *Env, v datum.Datum) (datum.Datum, error) {
+	pattern, err := env.concat("***=", v.Text())
+	return datum.NewText(pattern), err
+}
 
 func citextReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	return regexpReplace(env, c, []datum.Datum{a[0], literally(a[1].Text()), a[2], datum.NewText("gi")})
+	pattern, err := literally(env, a[1])
+	if err != nil {
+		return datum.Null, err
+	}
+	return regexpReplace(env, c, []datum.Datum{a[0], pattern, a[2], datum.NewText("gi")})
 }
 
 // citextPart is split_part, but for numbers of parts that are not there: they are NULL.
 func citextPart(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	parts, err := regexpSplit(env, c, []datum.Datum{a[0], literally(a[1].Text()), datum.NewText("i")})
+	pattern, err := literally(env, a[1])
+	if err != nil {
+		return datum.Null, err
+	}
+	parts, err := regexpSplit(env, c, []datum.Datum{a[0], pattern, datum.NewText("i")})
 	if n := a[2].Int(); err == nil && n > 0 && n <= int64(len(parts.Array().Elems)) {
 		return parts.Array().Elems[n-1], nil
 	}

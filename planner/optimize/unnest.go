@@ -19,8 +19,11 @@ func (j *joining) unnest(g *group, c condition) ([]condition, error) {
 		return nil, nil
 	}
 	e := j.planner.expressions[value.Number]
+	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped {
+		return nil, nil
+	}
 	groups, err := j.planner.groupsOf(e.Query, e.Params)
-	if groups == nil || err != nil || e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped || slices.ContainsFunc(groups.Query.Aggregates, counts) {
+	if groups == nil || err != nil || slices.ContainsFunc(groups.Query.Aggregates, counts) {
 		return nil, err
 	}
 	result, err := groups.value(e.Query.Output[0].Expr)
