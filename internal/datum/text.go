@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/cockroachdb/apd/v3"
-	"github.com/ssmr/ssmr/internal/jsonpath"
 
+	"github.com/ssmr/ssmr/internal/jsonpath"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/turns"
 )

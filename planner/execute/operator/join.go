@@ -22,15 +22,14 @@ type joinRows struct {
 	// lookedUp is after how many left rows a look-up join has gone over to its whole right side; 0: it has not.
 	lookedUp int64
 
-	row       []datum.Datum // the current left row; nil: none
-	at        int32         // the next right row that has its keys; -1: none
-	matched   bool
-	rest      int // full join: the next right row that may have had no match
-	key       []datum.Datum
-	keyValues rowValues
-	extra     []datum.Datum // the entry that did not fit into right
-	room      room
-	out       []datum.Datum // the row of room
+	row     []datum.Datum // the current left row; nil: none
+	at      int32         // the next right row that has its keys; -1: none
+	matched bool
+	rest    int // full join: the next right row that may have had no match
+	key     joinKey
+	extra   []datum.Datum // the entry that did not fit into right
+	room    room
+	out     []datum.Datum // the row of room
 }
 
 // lefts gives the left rows of a join.
@@ -40,7 +39,7 @@ type lefts interface {
 }
 
 func (r *Runtime) openJoin(s *plan.Join) (Rows, error) {
-	j := &joinRows{run: r, plan: s, left: None{}, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}, keyValues: rowValues{run: r}}
+	j := &joinRows{run: r, plan: s, left: None{}, memory: r.Memory("The join"), lefts: &allLefts{}, aside: overflow{run: r}}
 	if s.Arrays != nil {
 		j.lefts = &batchedLefts{}
 	}
@@ -100,9 +99,9 @@ func (r *joinRows) begin(row []datum.Datum) error {
 		row = []datum.Datum{}
 	}
 	r.row, r.at, r.matched = row, -1, false
-	whole, err := r.keyOf(row, r.plan.LeftKeys)
+	whole, err := r.key.eval(r.run, r.plan.LeftKeys, row)
 	if whole {
-		r.at, err = r.right.find(r.right.hash(r.key), r.key)
+		r.at, err = r.right.find(r.right.hash(r.key.values), r.key.values)
 	}
 	if r.at >= 0 || r.plan.Kind != plan.InnerJoin {
 		copy(r.out, row)
@@ -110,10 +109,23 @@ func (r *joinRows) begin(row []datum.Datum) error {
 	return err
 }
 
-// keyOf evaluates the keys of a join over a row, into r.key. It is not whole where a part is NULL, which equals nothing.
-func (r *joinRows) keyOf(row []datum.Datum, keys []expr.Expr) (whole bool, err error) {
-	r.key, err = r.keyValues.evalAnew(keys, row, r.key)
-	return err == nil && !datum.HasNull(r.key), err
+// joinKey is the key of one row at a time.
+type joinKey struct {
+	values []datum.Datum
+	held   rowValues
+}
+
+// eval makes it that of another row. It is not whole where a part is NULL, which equals nothing.
+func (k *joinKey) eval(r *Runtime, keys []expr.Expr, row []datum.Datum) (whole bool, err error) {
+	k.held.release()
+	k.held.run, r.Env.Row = r, row
+	k.values, err = k.held.eval(keys, k.values)
+	return err == nil && !datum.HasNull(k.values), err
+}
+
+func (k *joinKey) release() {
+	k.held.release()
+	k.values = nil
 }
 
 // pair returns the left row with the next right one that matches it, or what the kind of the
@@ -124,7 +136,7 @@ func (r *joinRows) pair() ([]datum.Datum, bool, error) {
 		at := r.at
 		err := r.putRight(at, width)
 		if err == nil {
-			r.at, err = r.right.after(at, r.key)
+			r.at, err = r.right.after(at, r.key.values)
 		}
 		if err == nil {
 			err = r.run.Env.Spend(rowWork)
@@ -217,8 +229,8 @@ func (r *joinRows) Close() {
 	r.right.clear()
 	r.aside.close()
 	r.room.memory.Release()
-	r.keyValues.release()
-	r.row, r.key, r.lefts = nil, nil, &allLefts{ended: true}
+	r.key.release()
+	r.row, r.lefts = nil, &allLefts{ended: true}
 }
 
 // Used implements Measured.
@@ -305,12 +317,12 @@ func (e *entryRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err := e.join.run.Env.Spend(rowWork); err != nil {
 			return nil, false, err
 		}
-		whole, err := e.join.keyOf(row, e.join.plan.RightKeys)
+		whole, err := e.join.key.eval(e.join.run, e.join.plan.RightKeys, row)
 		if err != nil {
 			return nil, false, err
 		}
 		if whole || e.join.plan.Kind == plan.FullJoin { // a NULL is never looked for
-			e.entry = append(append(e.entry[:0], e.join.key...), row...)
+			e.entry = append(append(e.entry[:0], e.join.key.values...), row...)
 			return e.entry, true, nil
 		}
 	}

@@ -18,25 +18,12 @@ type merged struct {
 
 	right   Rows          // nil: not opened yet
 	head    []datum.Datum // its next row
-	headKey mergeKey
+	headKey joinKey
 	ended   bool // there is none
 
-	key, last mergeKey // of the left row, and of the last one that has had a whole key
-	peers     store    // the right rows with the key last
-	at        int      // the next of them
-}
-
-// mergeKey is the key of a row.
-type mergeKey struct {
-	values []datum.Datum
-	held   rowValues
-}
-
-// eval reports whether the key is whole.
-func (k *mergeKey) eval(r *Runtime, keys []expr.Expr, row []datum.Datum) (whole bool, err error) {
-	k.held.run = r
-	k.values, err = k.held.evalAnew(keys, row, k.values)
-	return err == nil && !datum.HasNull(k.values), err
+	key, last joinKey // of the left row, and of the last one that has had a whole key
+	peers     store   // the right rows with the key last
+	at        int     // the next of them
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
@@ -111,8 +98,7 @@ func (m *merged) close() {
 		m.right.Close()
 	}
 	m.peers.clear()
-	for _, k := range []*mergeKey{&m.headKey, &m.key, &m.last} {
-		k.held.release()
-		k.values = nil
-	}
+	m.headKey.release()
+	m.key.release()
+	m.last.release()
 }

@@ -108,14 +108,14 @@ func (l *spilledLefts) shareOut(ctx context.Context, r *joinRows, left, right Ro
 		if err := r.run.Env.Spend(rowWork); err != nil {
 			return err
 		}
-		whole, err := r.keyOf(row, r.plan.LeftKeys)
+		whole, err := r.key.eval(r.run, r.plan.LeftKeys, row)
 		if err != nil {
 			return err
 		}
 		if !whole && (r.plan.Kind == plan.InnerJoin || r.plan.Kind == plan.SemiJoin) {
 			continue
 		}
-		if err := r.aside.put(leftSide, r.right.hash(r.key), row); err != nil {
+		if err := r.aside.put(leftSide, r.right.hash(r.key.values), row); err != nil {
 			return err
 		}
 	}

@@ -82,18 +82,18 @@ func (l *batchedLefts) fill(ctx context.Context, r *joinRows) error {
 			l.ended = true
 			break
 		}
-		whole, err := r.keyOf(row, r.plan.LeftKeys)
+		whole, err := r.key.eval(r.run, r.plan.LeftKeys, row)
 		if err != nil {
 			return err
 		}
-		size := RowBytes(row) + RowBytes(r.key)
+		size := RowBytes(row) + RowBytes(r.key.values)
 		if err := r.memory.Need(ctx, size); err != nil {
 			return err
 		}
 		bytes += size
 		l.rows = append(l.rows, Clone(row))
-		for i := 0; whole && i < len(r.key); i++ {
-			elems[i] = append(elems[i], r.key[i])
+		for i := 0; whole && i < len(r.key.values); i++ {
+			elems[i] = append(elems[i], r.key.values[i])
 		}
 	}
 	if len(elems[0]) == 0 {

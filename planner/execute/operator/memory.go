@@ -116,13 +116,6 @@ func (v *rowValues) eval(exprs []expr.Expr, room []datum.Datum) ([]datum.Datum, 
 	return row, err
 }
 
-// evalAnew is eval of values that take the place of those that are kept.
-func (v *rowValues) evalAnew(exprs []expr.Expr, row, room []datum.Datum) ([]datum.Datum, error) {
-	v.release()
-	v.run.Env.Row = row
-	return v.eval(exprs, room)
-}
-
 // release gives back what is kept.
 func (v *rowValues) release() {
 	if v.bytes > 0 {
