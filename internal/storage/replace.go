@@ -2,23 +2,13 @@ package storage
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
-	"github.com/cockroachdb/pebble/v2/sstable"
-	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // replaceTableBytes is the size of the tables that a Replacement gathers in a
 // file before it hands them to the store.
-const (
-	replaceTableBytes = 32 << 20
-	replaceFilePrefix = "replace-"
-)
+const replaceTableBytes = 32 << 20
 
 // Replacement is new content for a space, in the making. It lives beside the old
 // content, which stays visible until Finish has changed over to the new. It
@@ -28,15 +18,11 @@ type Replacement struct {
 	next  *content
 	meta  *Batch
 
-	writer *sstable.Writer
-	path   string
-	bytes  int
-	key    []byte
-	last   []byte
-	done   bool
+	file *tableFile // nil: none is begun
+	key  []byte
+	last []byte
+	done bool
 }
-
-var replacementNumber atomic.Uint64
 
 // Replace begins to replace the whole content of the space, which is no part. The
 // caller calls Finish or Abort. A crash before Finish leaves the old content.
@@ -57,57 +43,41 @@ func (r *Replacement) Add(key, value []byte) error {
 		return errors.New("storage: keys of a replacement are out of order")
 	}
 	r.last = append(r.last[:0], r.key...)
-	if r.writer == nil {
+	if r.file == nil {
 		if err := r.open(); err != nil {
 			return err
 		}
 	}
-	if err := r.writer.Set(r.key, value); err != nil {
+	if err := r.file.add(r.key, value); err != nil || r.file.bytes < replaceTableBytes {
 		return err
 	}
-	if r.bytes += len(r.key) + len(value); r.bytes >= replaceTableBytes {
-		return r.ingest()
-	}
-	return nil
+	return r.ingest()
 }
 
 // SetMeta sets a key of Space.Meta in the new content.
 func (r *Replacement) SetMeta(key, value []byte) { r.meta.SetMeta(key, value) }
 
-func (r *Replacement) open() error {
+func (r *Replacement) open() (err error) {
 	s := r.space.store
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	fs := s.opts.FS
-	r.path = fs.PathJoin(s.dir, fmt.Sprintf("%s%d-%d.tmp", replaceFilePrefix, r.space.group, replacementNumber.Add(1)))
-	f, err := fs.Create(r.path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return fmt.Errorf("storage: %w", err)
-	}
-	o := s.pebbleOptions()
-	o.EnsureDefaults()
-	r.writer = sstable.NewWriter(objstorageprovider.NewFileWritable(f), o.MakeWriterOptions(6, s.db.TableFormat()))
-	r.bytes = 0
-	return nil
+	r.file, err = s.newTableFile()
+	return err
 }
 
-// ingest closes the table that is being written and gives it to the store.
+// ingest gives the table that is being written to the store.
 func (r *Replacement) ingest() error {
-	w := r.writer
-	r.writer = nil
-	if err := w.Close(); err != nil {
-		return fmt.Errorf("storage: %w", err)
-	}
 	s := r.space.store
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	if err := s.db.Ingest(context.Background(), []string{r.path}); err != nil {
-		return fmt.Errorf("storage: ingest: %w", classify(err))
+	if err := s.ingest(r.file); err != nil {
+		return err
 	}
+	r.file = nil
 	return nil
 }
 
@@ -118,7 +88,7 @@ func (r *Replacement) Finish() error {
 	if r.done {
 		return errors.New("storage: replacement is finished already")
 	}
-	if r.writer != nil {
+	if r.file != nil {
 		if err := r.ingest(); err != nil {
 			return err
 		}
@@ -143,10 +113,8 @@ func (r *Replacement) Abort() {
 		return
 	}
 	r.done = true
-	if r.writer != nil {
-		_ = r.writer.Close()
-		_ = r.space.store.opts.FS.Remove(r.path)
-		r.writer = nil
+	if r.file != nil {
+		r.file.discard()
 	}
 	r.meta.Close()
 	if err := r.space.dropOtherGenerations(); err != nil && r.space.store.Err() == nil && !errors.Is(err, ErrClosed) {

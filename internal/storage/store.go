@@ -204,7 +204,7 @@ func (s *Store) prepare() error {
 	return nil
 }
 
-// removeLeftovers removes the files of Replacements that a crash has interrupted, and
+// removeLeftovers removes table files that a crash has kept from being ingested, and
 // a file that was spare.
 func (s *Store) removeLeftovers() error {
 	names, err := s.opts.FS.List(s.dir)
@@ -212,7 +212,7 @@ func (s *Store) removeLeftovers() error {
 		return err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, replaceFilePrefix) || strings.HasPrefix(name, spareFilePrefix) {
+		if strings.HasPrefix(name, tableFilePrefix) || strings.HasPrefix(name, spareFilePrefix) {
 			if err := s.opts.FS.Remove(s.opts.FS.PathJoin(s.dir, name)); err != nil {
 				return err
 			}
