@@ -281,6 +281,9 @@ func (r *reader) effects(into []Effect) []Effect {
 	if n == 0 {
 		return nil
 	}
+	if n > keptElements && n > cap(into) && n+n/4 <= keptLoaded { // see Decoder.trim
+		into = make([]Effect, n+n/4)
+	}
 	list := room(into, n)
 	for i := range list {
 		r.target(&list[i].Target)

@@ -6,7 +6,11 @@ func AppendVote(dst []byte, v *Vote) []byte {
 	dst = appendRefusal(dst, v.Refusal)
 	dst = appendError(dst, v.Err)
 	dst = appendConflict(dst, v.Conflict)
-	return appendResults(dst, v.Results)
+	dst = appendResults(dst, v.Results)
+	if v.InPlace {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 func appendResults(dst []byte, list []*Result) []byte {
@@ -37,6 +41,9 @@ func DecodeVote(b []byte) (*Vote, error) {
 	v.Refusal, v.Err = r.answer()
 	v.Conflict = r.conflict()
 	v.Results = r.results()
+	if v.InPlace = r.more(); v.InPlace && r.byte() != 1 {
+		r.fail("unknown end of a vote")
+	}
 	if err := r.done(); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,8 @@ const (
 	keptNames    = 1024
 	keptName     = 64 // bytes
 	keptWrites   = 64
-	keptElements = 256 // of a list
+	keptElements = 256  // of a list
+	keptLoaded   = 8192 // effects of a load
 )
 
 // Command is DecodeCommand; what it returns is valid until the next call. Ids and other
@@ -34,7 +35,13 @@ func (d *Decoder) trim() {
 		d.writes = d.writes[:keptWrites]
 	}
 	p := &d.prepare
-	p.Participants, p.Part.Tables, p.Part.Effects, p.Part.Writes = kept(p.Participants), kept(p.Part.Tables), kept(p.Part.Effects), kept(p.Part.Writes)
+	p.Participants, p.Part.Tables, p.Part.Writes = kept(p.Participants), kept(p.Part.Tables), kept(p.Part.Writes)
+	if len(p.Loaded) > 0 && cap(p.Part.Effects) <= keptLoaded { // the next command is likely to have as many
+		clear(p.Part.Effects)
+		p.Loaded = nil
+	} else {
+		p.Part.Effects = kept(p.Part.Effects)
+	}
 	d.used = 0
 }
 

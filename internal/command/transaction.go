@@ -176,6 +176,9 @@ type Vote struct {
 	// Results are those of Part.Writes. A Write with Spans that has reached the bound
 	// of one log entry has Rest: the sender continues with it.
 	Results []*Result
+	// InPlace says that the objects of a load were written in their places, as the next ones of the table will be. That
+	// costs a fraction of what it costs to stage them.
+	InPlace bool
 }
 
 // Yes reports whether the part can be committed.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -33,8 +34,10 @@ type writes struct {
 	space   *Space
 	content *content
 	changes *changes
-	ranges  []keyRange // that are deleted, before changes take effect
-	passed  int        // changes that were looked at for ranges
+	ranges  []keyRange   // that are deleted, before changes take effect
+	runs    []*run       // of Ingest; only while the writes are gathered
+	begins  []*Ingestion // whose first keys are among the writes
+	passed  int          // changes that were looked at for ranges
 	b       *pebble.Batch
 	buf     []byte
 	err     error
@@ -76,6 +79,7 @@ func (b *writes) order(toRead bool) error {
 	if b.b != nil {
 		return nil
 	}
+	b.dissolveRuns()
 	if err := b.endProbe(); err != nil {
 		return err
 	}
@@ -96,8 +100,11 @@ func (b *writes) order(toRead bool) error {
 func (b *writes) dropChanges() {
 	b.changes.reset()
 	changesPool.Put(b.changes)
-	b.changes, b.ranges = nil, nil
+	b.changes, b.ranges, b.runs = nil, nil, nil
 }
+
+// gathered reports whether nothing has needed the order of the writes so far.
+func (b *writes) gathered() bool { return b.b == nil && len(b.ranges) == 0 }
 
 // keyRange is a range of keys as Pebble has them.
 type keyRange struct{ from, to []byte }
@@ -142,9 +149,7 @@ func (b *writes) touches(r keyRange) bool {
 
 // Get reads a key as it will be after the commit; see Reader.
 func (b *Batch) Get(dst, key []byte) (value []byte, found bool, err error) {
-	return b.read(dst, key, func(dst, key []byte, _ uint64) ([]byte, bool, error) {
-		return getFrom(b.space.store.db, dst, key)
-	})
+	return b.read(dst, key, b.space.store.getStored)
 }
 
 // read looks for a key among the writes, and then in what is committed: stored is asked
@@ -165,6 +170,9 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 		}
 		return getFrom(b.b, dst, b.buf)
 	}
+	if slices.ContainsFunc(b.runs, func(r *run) bool { return r.mayHave(b.buf) }) {
+		b.dissolveRuns()
+	}
 	if one := b.changes.find(hashOf(b.buf), b.buf); one != nil {
 		value, found = b.changes.get(dst, one)
 		return value, found, nil
@@ -174,11 +182,7 @@ func (b *Batch) read(dst, key []byte, stored func(dst, key []byte, moves uint64)
 			return dst, false, nil
 		}
 	}
-	value, found, known, moves := b.content.look(dst, b.buf)
-	if known {
-		return value, found, nil
-	}
-	return stored(dst, b.buf, moves)
+	return b.content.look(store, dst, b.buf, stored)
 }
 
 // probeOptions has the filters of all levels asked.
@@ -235,6 +239,7 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 		return nil, err
 	}
 	defer store.leave()
+	b.dissolveRuns()
 	r := keyRange{}
 	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
 	if !b.touches(r) { // what is written later is not seen, and need not have an order
@@ -310,6 +315,7 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 		to = b.content.key(nil, kindUser, b.part, upper)
 	}
 	b.space.store.deletedRange()
+	b.dissolveRuns()
 	if b.passes() {
 		r := keyRange{from, to}
 		b.changes.deleteIn(r)
@@ -332,7 +338,7 @@ func (b *Batch) Empty() bool {
 	if b.b != nil {
 		return b.b.Empty()
 	}
-	return b.changes == nil || len(b.changes.list)+len(b.ranges) == 0
+	return b.changes == nil || len(b.changes.list)+len(b.ranges)+len(b.runs) == 0
 }
 
 // Bytes returns the size of what was written so far.
@@ -341,7 +347,7 @@ func (b *Batch) Bytes() int {
 	case b.b != nil:
 		return b.b.Len()
 	case b.changes != nil:
-		return b.changes.size()
+		return b.changes.size() + bytesOf(b.runs)
 	}
 	return 0
 }
@@ -358,13 +364,19 @@ func (b *Batch) Commit(durability Durability) error {
 		return err
 	}
 	defer store.leave()
-	if b.b == nil && len(b.ranges) == 0 && durability == NoSync {
-		return b.content.commit(store, b.changes)
+	if b.gathered() && len(b.begins) == 0 && durability == NoSync {
+		runs := b.runs
+		b.runs = nil
+		return b.content.commit(store, b.changes, runs)
 	}
 	if err := b.direct(false); err != nil {
 		return err
 	}
-	return store.write(b.b, durability)
+	err := store.write(b.b, durability)
+	for _, in := range b.begins {
+		in.begun = err == nil
+	}
+	return err
 }
 
 // direct prepares what is done by Pebble itself: the writes are in one of its batches, and
@@ -372,6 +384,9 @@ func (b *Batch) Commit(durability Durability) error {
 func (b *Batch) direct(toRead bool) error {
 	if err := b.order(toRead); err != nil {
 		return err
+	}
+	if !toRead && len(b.begins) > 0 { // it is an ingestion's own doing
+		return b.content.moveAll(b.space.store)
 	}
 	return b.content.writeThrough(b.space.store)
 }

@@ -2,7 +2,9 @@ package storage
 
 import (
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -16,61 +18,86 @@ import (
 type content struct {
 	*prefix
 
-	moving sync.Mutex // held while changes go to Pebble
+	moving sync.Mutex // held while something goes to Pebble, or into files for it
 	order  []uint32   // guarded by moving
 
 	mu      sync.RWMutex // guards what follows; not held while Pebble is called
-	recent  *changes     // committed, and not on the way to Pebble
-	leaving *changes     // on the way to Pebble; it does not change meanwhile
-	moves   uint64       // how often changes have gone to Pebble
+	recent  *commits     // not on the way to Pebble
+	leaving *commits     // on the way to Pebble; it does not change meanwhile
+	moves   uint64       // how often commits have gone to Pebble
 	dropped bool         // replaced: nothing goes to Pebble any more
-	sent    bool         // recent are about to be moved
+	sent    bool         // room is about to be made
+
+	yielding atomic.Int64 // bytes; see yields
 }
 
-// recentBytes is the size of keys and values from which recent changes go to Pebble. Where
+// commits is what some commits have written. Where a key is in both, changes has the later write.
+type commits struct {
+	changes  changes
+	ingested []*ingested
+	runBytes int // of those of ingested
+}
+
+// size is that of the keys and values in memory.
+func (c *commits) size() int { return c.changes.size() + c.runBytes }
+
+func (c *commits) empty() bool { return len(c.changes.list)+len(c.ingested) == 0 }
+
+func (c *commits) reset() {
+	c.changes.reset()
+	c.ingested, c.runBytes = nil, 0
+}
+
+// mayHaveIngested reports whether a key lies among the ingested ones.
+func (c *commits) mayHaveIngested(key []byte) bool {
+	return slices.ContainsFunc(c.ingested, func(t *ingested) bool { return t.has(key) })
+}
+
+// recentBytes is the size of keys and values from which recent commits leave memory. Where
 // they have come to twice as much the next commit waits for that.
 func (o *Options) recentBytes() int { return o.MemTableBytes / 16 }
 
 func newContent(p *prefix) *content {
-	return &content{prefix: p, recent: new(changes), leaving: new(changes)}
+	return &content{prefix: p, recent: new(commits), leaving: new(commits)}
 }
 
-// look appends the value of a key to dst. Where Pebble has to be asked it is not known;
-// all that was committed before is in recent changes or in Pebble when moves is unchanged.
-func (c *content) look(dst, key []byte) (value []byte, found, known bool, moves uint64) {
-	hash := hashOf(key)
+// look appends the value of a key to dst. Where that is not among the changes, stored asks Pebble: all that was committed
+// before is in recent changes or in Pebble while moves is unchanged. The caller has entered the store.
+func (c *content) look(s *Store, dst, key []byte, stored func(dst, key []byte, moves uint64) ([]byte, bool, error)) (value []byte, found bool, err error) {
+	hash, ingested := hashOf(key), false
 	c.mu.RLock()
-	defer c.mu.RUnlock()
-	for _, from := range [2]*changes{c.recent, c.leaving} {
-		if one := from.find(hash, key); one != nil {
-			value, found = from.get(dst, one)
-			return value, found, true, c.moves
+	for _, from := range [2]*commits{c.recent, c.leaving} {
+		if one := from.changes.find(hash, key); one != nil {
+			value, found = from.changes.get(dst, one)
+			c.mu.RUnlock()
+			return value, found, nil
 		}
+		ingested = ingested || from.mayHaveIngested(key)
 	}
-	return dst, false, false, c.moves
+	moves := c.moves
+	c.mu.RUnlock()
+	if ingested {
+		if err := c.writeThrough(s); err != nil {
+			return dst, false, err
+		}
+		moves++
+	}
+	return stored(dst, key, moves)
 }
 
-// get appends the newest value of a key to dst. The caller has entered the store.
-func (c *content) get(s *Store, dst, key []byte) (value []byte, found bool, err error) {
-	value, found, known, _ := c.look(dst, key)
-	if known {
-		return value, found, nil
-	}
-	return getFrom(s.db, dst, key)
-}
-
-// commit makes changes visible, all or none. The caller has entered the store.
-func (c *content) commit(s *Store, writes *changes) error {
+// commit makes writes visible, all or none, and takes the runs over. The caller has entered the store.
+func (c *content) commit(s *Store, writes *changes, runs []*run) error {
 	c.mu.Lock()
 	enough := s.opts.recentBytes()
-	for c.recent.size() >= 2*enough || !c.recent.hasRoom(writes.size()) {
+	for c.recent.size() >= 2*enough || !c.recent.changes.hasRoom(writes.size()) {
 		c.mu.Unlock()
-		if err := c.writeThrough(s); err != nil {
+		if err := c.makeRoom(s); err != nil {
 			return err
 		}
 		c.mu.Lock()
 	}
-	c.recent.addAll(writes)
+	c.recent.changes.addAll(writes)
+	c.addRuns(runs)
 	send := c.recent.size() >= enough && !c.sent
 	c.sent = c.sent || send
 	c.mu.Unlock()
@@ -80,38 +107,70 @@ func (c *content) commit(s *Store, writes *changes) error {
 	return nil
 }
 
-// send moves recent changes to Pebble. Where that fails the store has failed, or is closed.
+// send makes room. Where that fails the store has failed, or is closed.
 func (c *content) send(s *Store) {
 	if s.enter() != nil {
 		return
 	}
 	defer s.leave()
-	_ = c.writeThrough(s)
+	_ = c.makeRoom(s)
 }
 
-// writeThrough returns when Pebble has all that was committed before the call. The caller has
-// entered the store.
-func (c *content) writeThrough(s *Store) error {
+// makeRoom takes recent commits out of memory. The caller has entered the store.
+func (c *content) makeRoom(s *Store) error {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	c.mu.Lock()
 	c.sent = false
-	if len(c.leaving.list) > 0 {
-		c.mu.Unlock()
-		return s.Err() // as it was when these were to be moved
+	ingesting := len(c.recent.ingested) > 0
+	c.mu.Unlock()
+	if ingesting && s.Err() == nil {
+		if room, err := c.writeRuns(s); err != nil {
+			return s.lose(err)
+		} else if room {
+			return nil
+		}
 	}
+	return c.moveRecent(s)
+}
+
+// lose fails the store because of commits that cannot be written.
+func (s *Store) lose(err error) error {
+	s.fail(fmt.Errorf("recent changes: %w", err))
+	return s.Err()
+}
+
+// writeThrough is moveAll for a reader.
+func (c *content) writeThrough(s *Store) error {
+	c.mu.RLock()
+	if len(c.recent.ingested)+len(c.leaving.ingested) > 0 || c.yielding.Load() > 0 {
+		c.yielding.Store(s.opts.yieldedBytes())
+	}
+	c.mu.RUnlock()
+	return c.moveAll(s)
+}
+
+// moveAll returns when Pebble has all that was committed before the call. The caller has entered the store.
+func (c *content) moveAll(s *Store) error {
+	c.moving.Lock()
+	defer c.moving.Unlock()
+	return c.moveRecent(s)
+}
+
+// moveRecent is moveAll where moving is held.
+func (c *content) moveRecent(s *Store) error {
+	c.mu.Lock()
 	if c.dropped {
 		c.recent.reset()
 	}
-	if len(c.recent.list) == 0 {
+	if err := s.Err(); err != nil || c.recent.empty() { // what was to be moved before may be lost
 		c.mu.Unlock()
-		return nil
+		return err
 	}
 	c.recent, c.leaving = c.leaving, c.recent
 	c.mu.Unlock()
 	if err := c.move(s); err != nil {
-		s.fail(fmt.Errorf("recent changes: %w", err))
-		return s.Err()
+		return s.lose(err)
 	}
 	c.mu.Lock()
 	c.leaving.reset()
@@ -122,10 +181,14 @@ func (c *content) writeThrough(s *Store) error {
 
 // move writes what is leaving to Pebble.
 func (c *content) move(s *Store) error {
-	b := s.db.NewBatchWithSize(c.leaving.size() + 16*len(c.leaving.list))
+	changes := &c.leaving.changes
+	b := s.db.NewBatchWithSize(changes.size() + 16*len(changes.list))
 	defer b.Close()
-	c.order = c.leaving.ordered(c.order[:0])
-	if err := c.leaving.write(b, c.order); err != nil {
+	if err := s.finishIngested(c.leaving.ingested, b); err != nil {
+		return err
+	}
+	c.order = changes.ordered(c.order[:0])
+	if err := changes.write(b, c.order); err != nil {
 		return err
 	}
 	return s.apply(b, pebble.NoSync, s.db.Apply)
@@ -136,6 +199,12 @@ func (c *content) drop() {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.dropped = true
+	list := c.recent.ingested
+	c.mu.Unlock()
+	for _, t := range list {
+		if t.file != nil {
+			t.file.discard()
+		}
+	}
 }

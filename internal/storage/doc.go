@@ -21,6 +21,8 @@
 // in the order of the keys (content.go): of an update of one of 100,000 objects that takes a
 // quarter off what it costs to apply (BenchmarkApplyUpdate of partitions/state).
 //
+// Keys that fill an empty range in ascending order can go straight into table files: see Ingestion.
+//
 // Failures: an error of the disk under the write-ahead log cannot be undone (what
 // fsync has refused may be lost although it can be read). The Store has *failed*
 // from then on: Failed is closed, every further operation returns Err, and a

@@ -139,7 +139,7 @@ func (sp *Space) get(dst []byte, kind byte, key []byte) (value []byte, found boo
 	for {
 		c := sp.current.Load()
 		*buf = c.key((*buf)[:0], kind, sp.part, key)
-		value, found, err = c.get(sp.store, dst, *buf)
+		value, found, err = c.look(sp.store, dst, *buf, sp.store.getStored)
 		if sp.current.Load() == c {
 			return value, found, err
 		}

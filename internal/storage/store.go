@@ -334,6 +334,11 @@ func (s *Store) syncNow() error {
 	if err := s.writeThrough(); err != nil {
 		return err
 	}
+	return s.syncLog()
+}
+
+// syncLog returns when all that Pebble has got is durable. The caller has entered the store.
+func (s *Store) syncLog() error {
 	b := s.db.NewBatch()
 	defer b.Close()
 	if err := b.LogData(nil, nil); err != nil {
@@ -392,7 +397,7 @@ func (s *Store) writeThrough() error {
 	spaces := slices.Collect(maps.Values(s.spaces))
 	s.mu.Unlock()
 	for _, sp := range spaces {
-		if err := sp.current.Load().writeThrough(s); err != nil {
+		if err := sp.current.Load().moveAll(s); err != nil {
 			return err
 		}
 	}
@@ -463,6 +468,11 @@ func (s *Store) await(b *pebble.Batch) error {
 		return s.Err()
 	}
 	return nil
+}
+
+// getStored is what content.look asks Pebble by, as a rule.
+func (s *Store) getStored(dst, key []byte, _ uint64) (value []byte, found bool, err error) {
+	return getFrom(s.db, dst, key)
 }
 
 // getFrom appends the value of a key to dst.

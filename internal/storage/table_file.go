@@ -1,11 +1,12 @@
 package storage
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -33,9 +34,29 @@ func (s *Store) newTableFile() (*tableFile, error) {
 	o := s.pebbleOptions()
 	o.EnsureDefaults()
 	f = vfs.NewSyncingFile(f, vfs.SyncingFileOptions{BytesPerSync: o.BytesPerSync})
-	w := sstable.NewWriter(objstorageprovider.NewFileWritable(f), o.MakeWriterOptions(6, s.db.TableFormat()))
+	w := sstable.NewWriter(&bufferedFile{f, bufio.NewWriterSize(f, tableFileBuffer)}, o.MakeWriterOptions(6, s.db.TableFormat()))
 	return &tableFile{store: s, path: path, writer: w}, nil
 }
+
+// tableFileBuffer is what is written at once. With Pebble's own 4 kB the system calls take a fifth of the time that a file takes.
+const tableFileBuffer = 128 << 10
+
+// bufferedFile is an objstorage.Writable.
+type bufferedFile struct {
+	file   vfs.File
+	buffer *bufio.Writer
+}
+
+func (f *bufferedFile) Write(p []byte) error {
+	_, err := f.buffer.Write(p)
+	return err
+}
+
+func (f *bufferedFile) Finish() error {
+	return errors.Join(f.buffer.Flush(), f.file.Sync(), f.file.Close())
+}
+
+func (f *bufferedFile) Abort() { _ = f.file.Close() }
 
 // add adds a key that is greater than all before.
 func (f *tableFile) add(key, value []byte) error {

@@ -36,7 +36,9 @@ const (
 // Costs of what is written: of an object, and of its entry in a local index. One is about a microsecond.
 const (
 	objectCost = 4
-	entryCost  = 1
+	// inPlaceCost takes the place of objectCost for a load that is written in place.
+	inPlaceCost = 1
+	entryCost   = 1
 	// entryBytes is how much of long entries costs as much as one more.
 	entryBytes = 128
 	// coldCost is what it costs more to replace an object of a large transaction: no cache has so many.
@@ -233,6 +235,13 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.Write:
 		cost = m.targetsCost(v, b) + m.updateCost(b)
 	case *command.Prepare:
+		if m.transactions.inPlace(b) {
+			for i := range b.Part.Effects {
+				cost += len(b.Part.Effects[i].ID) + len(b.Part.Effects[i].Row)
+			}
+			cost = len(b.Part.Effects)*inPlaceCost + cost/readBytes
+			break
+		}
 		written, writes := m.partCost(v, &b.Part)
 		cost = writes + objectCost*max(len(b.Part.Effects)-written, 0) // what was only read is compared
 		for _, w := range b.Part.Writes {

@@ -5,10 +5,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
-	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // load executes a Prepare with Loaded, all or none. Its objects are new, and ranges are locked for them: they need neither cells nor locks.
@@ -18,7 +19,7 @@ func (p *preparing) load() (*command.Vote, error) {
 			return vote, err
 		}
 	}
-	effects, vote, err := p.created()
+	loaded, vote, err := p.created()
 	if vote != nil || err != nil {
 		return vote, err
 	}
@@ -28,10 +29,12 @@ func (p *preparing) load() (*command.Vote, error) {
 	}
 	t := p.x.m.transactions.byID[p.b.Transaction]
 	if l := p.inPlace(t); l != nil {
-		p.x.writeLoaded(l, p.b.Part.Effects, effects)
+		p.x.writeLoaded(t, l, p.b.Part.Effects, loaded)
+		vote.InPlace = true
 	} else {
-		for i := range effects {
-			p.x.stage(t, p.b.Part.Effects[i].ID, effects[i], false)
+		for i, o := range loaded {
+			e := &p.b.Part.Effects[i]
+			p.x.stage(t, e.ID, stored.Effect{Present: true, Unmark: o.vacant, Record: p.x.loadedRecord(e, o)}, false)
 		}
 	}
 	p.x.store(t)
@@ -64,19 +67,38 @@ func (p *preparing) inPlace(t *transaction) *stored.Load {
 		span.Start < all.Start || span.End > all.End || len(t.Loads) == maxLoads || len(span.Start)+len(span.End) > maxLoadBytes {
 		return nil
 	}
+	x.m.transactions.mu.Lock()
 	t.Loads = append(t.Loads, stored.Load{Span: span})
+	x.m.transactions.mu.Unlock()
 	x.hiddenChanged()
 	return &t.Loads[len(t.Loads)-1]
 }
 
-// writeLoaded writes new objects of a load in their places.
-func (x *entry) writeLoaded(l *stored.Load, list []command.Effect, effects []stored.Effect) {
+// writeLoaded writes new objects of a load in their places. Their table has neither groups nor local indexes.
+//
+// A crash may leave objects of entries that are then applied again (storage.Ingestion). They are hidden, and are written once more.
+func (x *entry) writeLoaded(t *transaction, l *stored.Load, list []command.Effect, loaded []loadedObject) {
+	if t.ingestions == nil {
+		t.ingestions = make(map[command.Span]*storage.Ingestion)
+	}
+	in := t.ingestions[l.Span]
+	if in == nil {
+		in = new(storage.Ingestion)
+		t.ingestions[l.Span] = in
+	}
 	size := stored.Size{Objects: int64(len(list))}
 	for i := range list {
-		size.Bytes += effects[i].Record.Size(list[i].ID)
-		x.writeObject(&writes.Cell{ID: list[i].ID, Present: true, Record: effects[i].Record})
+		id, r := list[i].ID, x.loadedRecord(&list[i], loaded[i])
+		size.Bytes += r.Size(id)
+		x.key, x.value = objects.AppendKey(x.key[:0], id), objects.AppendHead(x.value[:0], r)
+		x.batch.Ingest(in, x.key, x.value, r.Row)
+		if len(r.Row) >= indexes.HeadedRow {
+			x.writeHead(x.m.live.Tables[id.Table()], id, r, nil)
+		}
 	}
+	x.m.transactions.mu.Lock()
 	l.Size = l.Size.Plus(size)
+	x.m.transactions.mu.Unlock()
 	x.resize(l.Start.Table(), size)
 }
 
@@ -88,8 +110,7 @@ func (x *entry) showLoads(t *transaction) {
 	for _, l := range t.Loads {
 		x.touchTable(l.Start.Table())
 	}
-	t.Loads = nil
-	x.hiddenChanged()
+	x.endLoads(t)
 	x.m.Cache.Unseen()
 }
 
@@ -104,19 +125,49 @@ func (x *entry) dropLoads(t *transaction) {
 		}
 		x.resize(l.Start.Table(), stored.Size{}.Minus(l.Size))
 	}
-	t.Loads = nil
-	x.hiddenChanged()
+	x.endLoads(t)
 	x.m.Cache.Pause() // a reader who did not know yet what was hidden may have put some in
 }
 
-// created computes what is staged for the objects of a load. The vote is nil where all are the partition's, and none exists.
-func (p *preparing) created() ([]stored.Effect, *command.Vote, error) {
+func (x *entry) endLoads(t *transaction) {
+	x.m.transactions.mu.Lock()
+	t.Loads, t.ingestions = nil, nil
+	x.m.transactions.mu.Unlock()
+	x.hiddenChanged()
+}
+
+// inPlace reports whether the objects of a command will be written in place, as those before them were.
+func (l *transactions) inPlace(b *command.Prepare) bool {
+	if len(b.Loaded) == 0 || len(b.Part.Effects) == 0 {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.byID[b.Transaction]
+	return t != nil && slices.ContainsFunc(t.Loads, func(load stored.Load) bool {
+		return load.Has(b.Part.Effects[0].ID) && load.Has(b.Part.Effects[len(b.Part.Effects)-1].ID)
+	})
+}
+
+// loadedObject is what the partition knows of an object of a load.
+type loadedObject struct {
+	version object.LocationVersion
+	vacant  bool // its id is remembered as that
+}
+
+func (x *entry) loadedRecord(e *command.Effect, o loadedObject) objects.Record {
+	return objects.Record{Version: o.version, Revision: object.NewRevision(x.m.partition, x.index, true), Row: e.Row}
+}
+
+// created looks the objects of a load up. The vote is nil where all are the partition's, and none exists.
+func (p *preparing) created() ([]loadedObject, *command.Vote, error) {
 	x, part := p.x, &p.b.Part
 	if len(part.Ranges)+len(part.Writes) > 0 {
 		return nil, malformedPrepare("a load does more than create"), nil
 	}
-	effects := make([]stored.Effect, len(part.Effects))
-	revision := object.NewRevision(x.m.partition, x.index, true)
+	loaded := make([]loadedObject, len(part.Effects))
+	var t *schema.Table
+	var markers schema.Source
 	var refusal *command.Refusal
 	for i := range part.Effects {
 		e := &part.Effects[i]
@@ -129,30 +180,39 @@ func (p *preparing) created() ([]stored.Effect, *command.Vote, error) {
 		if exists, err := x.exists(e.ID); exists || err != nil {
 			return nil, &command.Vote{Conflict: &command.Conflict{ID: e.ID, Table: e.ID.Table()}}, err
 		}
-		t := x.m.live.Tables[e.ID.Table()]
-		standing, where, version, err := x.m.live.Stand(t, x, &e.Target, true)
+		if t == nil || t.Desc.ID != e.ID.Table() {
+			if t, markers = x.m.live.Tables[e.ID.Table()], x; !t.Desc.Grouped() && x.unmarked(e.ID) {
+				markers = withoutMarkers{x}
+			}
+		}
+		standing, where, version, err := x.m.live.Stand(t, markers, &e.Target, true)
 		if err != nil {
 			return nil, nil, err
 		}
 		refusal = schema.Refuse(refusal, standing, e.ID, where)
-		vacant, err := t.Vacant(x, e.ID)
+		vacant, err := t.Vacant(markers, e.ID)
 		if err != nil {
 			return nil, nil, err
 		}
-		effects[i] = stored.Effect{
-			Present: true, Unmark: vacant,
-			Record: objects.Record{Version: version, Revision: revision, Row: e.Row},
-		}
+		loaded[i] = loadedObject{version, vacant}
 	}
 	if refusal != nil {
 		return nil, &command.Vote{Refusal: refusal}, nil
 	}
-	return effects, nil, nil
+	return loaded, nil, nil
+}
+
+// withoutMarkers is an entry, for the ids of a table that is known to have no markers.
+type withoutMarkers struct{ *entry }
+
+// Marker is of schema.Source.
+func (withoutMarkers) Marker(object.ID) (stored.Marker, bool, error) {
+	return stored.Marker{}, false, nil
 }
 
 // exists reports whether an object is there. It makes no cell for it.
 func (x *entry) exists(id object.ID) (bool, error) {
-	if x.m.sizes.of[id.Table()].Objects == 0 || x.m.hidden.Has(id) {
+	if x.m.hidden.Has(id) || x.m.sizes.of[id.Table()].Objects == 0 {
 		return false, nil
 	}
 	if c := x.objects[id]; c != nil {

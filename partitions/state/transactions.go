@@ -41,6 +41,8 @@ type transaction struct {
 	loaded   bool
 	// weight is the greatest weightOf what it has staged since the replica was opened.
 	weight int
+	// ingestions write its loads, by their spans.
+	ingestions map[command.Span]*storage.Ingestion
 }
 
 type stagedEffect struct {

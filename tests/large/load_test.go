@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -268,6 +270,40 @@ func TestLoadEnds(t *testing.T) {
 			t.Fatalf("%d rows behind a COPY that ended with %v", found, err)
 		}
 		other.does("DELETE FROM t", "")
+	}
+}
+
+// TestLoadOutlastsReplica holds that a replica which is killed while it writes a load into table files ends up as the others do.
+func TestLoadOutlastsReplica(t *testing.T) {
+	cluster := harness.Start(t, 3, append(smallTransactions, "--storage-memtable", "1MiB")...)
+	l := newLoader(t, cluster.Nodes[0])
+	l.does("CREATE TABLE t (id int PRIMARY KEY, name text, parent int)", "")
+	const rows = 150_000
+	for _, victim := range cluster.Nodes[1:] {
+		l.does("TRUNCATE t", "")
+		done, dir := make(chan error, 1), victim.Argument("--data-dir")
+		go func() { done <- l.copy("t", lines(0, rows, "")) }()
+		files := make(map[string]bool)
+		for len(files) < 6 && len(done) == 0 { // the first of each partition are ingested by then
+			names, _ := filepath.Glob(filepath.Join(dir, "*", "replace-*.tmp"))
+			for _, name := range names {
+				files[name] = true
+			}
+			time.Sleep(time.Millisecond)
+		}
+		victim.Kill()
+		t.Logf("killed at file %d", len(files))
+		victim.Start()
+		l.ends("COPY", <-done, "")
+		victim.WaitReady(time.Minute)
+		newLoader(t, victim).finds("SELECT count(name) FROM t", rows)
+		for known := 0; known < len(cluster.Nodes); { // it may be behind still
+			var sums int
+			const query = "SELECT min(known), max(sums) FROM (SELECT count(checksum) known, count(DISTINCT checksum) sums FROM ssmr.replicas GROUP BY partition) p"
+			if err := l.conn.QueryRow(harness.Bounded(t), query).Scan(&known, &sums); err != nil || sums > 1 {
+				t.Fatalf("%d checksums of one partition, %v", sums, err)
+			}
+		}
 	}
 }
 

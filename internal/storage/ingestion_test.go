@@ -1,0 +1,190 @@
+package storage_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/storage/storagetest"
+)
+
+// filler fills the ranges a, b and c by ingestions, 50 keys of each with a commit. The key "zcommits" counts these.
+type filler struct {
+	t       *testing.T
+	sp      *storage.Space
+	ins     [3]storage.Ingestion
+	commits int
+	model   map[string]string
+}
+
+const keysOfCommit = 50
+
+func filledKey(in, n int) string { return fmt.Sprintf("%c%06d", 'a'+in, 2*n) }
+
+func newFiller(t *testing.T, s *storage.Store) *filler {
+	return &filler{t: t, sp: space(t, s, 1), model: make(map[string]string)}
+}
+
+// commit makes the next commit, in which more is done behind the keys.
+func (f *filler) commit(more func(*storage.Batch)) error {
+	b := f.sp.NewBatch()
+	defer b.Close()
+	for i := range keysOfCommit * len(f.ins) {
+		in := i % len(f.ins)
+		f.ingest(b, in, filledKey(in, f.commits*keysOfCommit+i/len(f.ins)))
+	}
+	f.commits++
+	f.set(b, "zcommits", strconv.Itoa(f.commits))
+	if more != nil {
+		more(b)
+	}
+	return b.Commit(storage.NoSync)
+}
+
+func (f *filler) ingest(b *storage.Batch, in int, key string) {
+	head, tail := strconv.Itoa(f.commits), strings.Repeat(key, 10)
+	b.Ingest(&f.ins[in], []byte(key), []byte(head), []byte(tail))
+	f.model[key] = head + tail
+}
+
+func (f *filler) set(b *storage.Batch, key, value string) {
+	b.Set([]byte(key), []byte(value))
+	f.model[key] = value
+}
+
+func (f *filler) finds(r storage.Reader, key string) {
+	f.t.Helper()
+	want, there := f.model[key]
+	if got, found, err := r.Get(nil, []byte(key)); err != nil || found != there || string(got) != want {
+		f.t.Fatalf("commit %d: %s is %q, %v, %v; want %q", f.commits, key, got, found, err, want)
+	}
+}
+
+func (f *filler) findsAll(r storage.Reader) {
+	f.t.Helper()
+	var all []string
+	for _, key := range slices.Sorted(maps.Keys(f.model)) {
+		all = append(all, key+"="+f.model[key])
+	}
+	if content(f.t, r) != strings.Join(all, " ") {
+		f.t.Fatalf("commit %d: the content is not what was written", f.commits)
+	}
+}
+
+// TestIngestionIsNotNoticed holds that ingested keys are read, written again and deleted as others are, in their batch and later.
+func TestIngestionIsNotNoticed(t *testing.T) {
+	for seed := range uint64(33) {
+		random, disk := rand.New(rand.NewPCG(seed, 0)), storagetest.NewDisk()
+		s := open(t, disk)
+		f := newFiller(t, s)
+		late := func() (in int, key string) { // of the last commits
+			in = random.IntN(len(f.ins))
+			return in, filledKey(in, max(f.commits*keysOfCommit-1-random.IntN(2*keysOfCommit), 0))
+		}
+		key := func() string { _, key := late(); return key }
+		steps := []func(*storage.Batch){
+			func(b *storage.Batch) { f.finds(b, key()) },
+			func(b *storage.Batch) { k := key(); f.set(b, k, "again"); f.finds(b, key()); f.finds(b, k) },
+			func(b *storage.Batch) { k := key(); b.Delete([]byte(k)); delete(f.model, k) },
+			func(b *storage.Batch) { in, k := late(); f.ingest(b, in, k); f.ingest(b, in, k+"x") },
+			func(b *storage.Batch) { f.findsAll(b) },
+			func(b *storage.Batch) {
+				from := key()
+				b.DeleteRange([]byte(from), []byte{from[0] + 1})
+				maps.DeleteFunc(f.model, func(k, _ string) bool { return k >= from && k[0] == from[0] })
+				f.ingest(b, int(from[0]-'a'), filledKey(int(from[0]-'a'), f.commits*keysOfCommit-1)+"y")
+			},
+		}
+		for i := range 40 {
+			var more func(*storage.Batch)
+			if i > 10 && i%3 == 0 { // one kind for a seed: most of them have later keys go the usual way
+				more = steps[seed%11%uint64(len(steps))]
+			}
+			if err := f.commit(more); err != nil {
+				t.Fatal(err)
+			}
+			if seed%11 > 5 && i > 20 {
+				f.finds(f.sp, filledKey(0, random.IntN(f.commits*keysOfCommit)))
+			}
+		}
+		f.findsAll(f.sp)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		s = open(t, disk)
+		f.findsAll(space(t, s, 1))
+		s.Close()
+	}
+}
+
+// TestIngestionAndCrash holds that a crash leaves all keys of the commits that it leaves, and later ones only with the first commit.
+func TestIngestionAndCrash(t *testing.T) {
+	disk := storagetest.NewDisk()
+	s := open(t, disk)
+	defer s.Close()
+	f, ahead := newFiller(t, s), 0
+	for i := range uint64(400) {
+		if err := f.commit(nil); err != nil {
+			t.Fatal(err)
+		}
+		if i%20 != 0 {
+			continue
+		}
+		for _, after := range []*storagetest.Disk{disk.Crash(), disk.CrashSome(i)} {
+			left := open(t, after)
+			sp := space(t, left, 1)
+			value, _, _ := sp.Get(nil, []byte("zcommits"))
+			commits, _ := strconv.Atoi(string(value))
+			keys := content(t, sp)
+			for in := range f.ins {
+				if commits > 0 {
+					f.finds(sp, filledKey(in, commits*keysOfCommit-1))
+				}
+			}
+			switch n := strings.Count(keys, "=") - 1; {
+			case commits == 0 && keys != "", commits > 0 && n < commits*keysOfCommit*len(f.ins):
+				t.Fatalf("%d commits of %d are left, and %d keys", commits, f.commits, n)
+			case n > commits*keysOfCommit*len(f.ins):
+				ahead++
+			}
+			if names, _ := after.Files("dir"); slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".tmp") }) {
+				t.Errorf("files are left: %v", names)
+			}
+			left.Close()
+		}
+	}
+	if ahead == 0 {
+		t.Error("no file was ingested")
+	}
+}
+
+// TestIngestionYieldsToReaders holds that no files are made while readers keep coming, and that the store fails where one cannot be made.
+func TestIngestionYieldsToReaders(t *testing.T) {
+	disk, broken := storagetest.NewDisk(), errors.New("no room")
+	s := open(t, disk)
+	defer s.Close()
+	disk.FailIn(".tmp", storagetest.Write, broken)
+	f := newFiller(t, s)
+	for i := range 200 {
+		if err := f.commit(nil); err != nil {
+			t.Fatal(err)
+		}
+		if i%20 == 1 {
+			f.finds(f.sp, filledKey(0, f.commits*keysOfCommit-1))
+			f.findsAll(f.sp)
+		}
+	}
+	var err error
+	for i := 0; i < 400 && err == nil; i++ {
+		err = f.commit(nil)
+	}
+	if !errors.Is(err, broken) {
+		t.Errorf("without readers: %v", err)
+	}
+}
