@@ -5,6 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -15,8 +20,9 @@ const (
 	// uvarint count of proposals, then for each: uvarint count of its commands (more than
 	// one: they are executed jointly), and for each of these: uvarint machine, uvarint
 	// length, bytes.
-	entryCommands byte = 1
-	entryChecksum byte = 2 // uvarint machine; every replica computes a checksum of it
+	entryCommands   byte = 1
+	entryChecksum   byte = 2 // uvarint machine; every replica computes a checksum of it
+	entryCompressed byte = 3 // an entry of commands, as a block of S2
 )
 
 // maxEntryCommands bounds what a decoder makes room for.
@@ -42,14 +48,63 @@ func appendProposal(dst []byte, commands []Addressed) []byte {
 	return dst
 }
 
+// Entries between these sizes are compressed: every replica writes their bytes twice, and the leader sends them to each. Smaller ones
+// gain little, and a larger one would hold up the log while it is compressed.
+const leastCompressed, mostCompressed = 32 << 10, 2 << 20
+
+// compressEntry returns the data of an entry of commands as it is logged.
+func compressEntry(data []byte) []byte {
+	if len(data) < leastCompressed || len(data) > mostCompressed {
+		return data
+	}
+	room := compressionRoom.Get().(*[]byte)
+	defer compressionRoom.Put(room)
+	*room = slices.Grow((*room)[:0], s2.MaxEncodedLen(len(data)))
+	block := s2.Encode((*room)[:cap(*room)], data)
+	if len(block) > len(data)-len(data)/8 {
+		return data
+	}
+	return append(append(make([]byte, 0, 1+len(block)), entryCompressed), block...)
+}
+
+var compressionRoom = sync.Pool{New: func() any { return new([]byte) }}
+
+// savedBytes is what compression has taken off an entry.
+func savedBytes(l *raft.Log) int {
+	if l.Type != raft.LogCommand || len(l.Data) == 0 || l.Data[0] != entryCompressed {
+		return 0
+	}
+	n, _ := s2.DecodedLen(l.Data[1:]) // an error shows when it is applied
+	return max(min(n, mostCompressed)-len(l.Data), 0)
+}
+
+// expandEntry is the inverse of compressEntry.
+func expandEntry(data []byte) ([]byte, error) {
+	if len(data) == 0 || data[0] != entryCompressed {
+		return data, nil
+	}
+	if n, err := s2.DecodedLen(data[1:]); err != nil || n > mostCompressed {
+		return nil, fmt.Errorf("%w: size of what is compressed", errEntry)
+	}
+	data, err := s2.Decode(nil, data[1:])
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errEntry, err)
+	}
+	return data, nil
+}
+
 // appendChecksumEntry makes the data of an entry that asks for a checksum.
 func appendChecksumEntry(dst []byte, of object.MachineID) []byte {
 	return binary.AppendUvarint(append(dst, entryChecksum), uint64(of))
 }
 
 // decodeCommands appends the commands of an entry to dst, and for each proposal to sizes
-// how many are its own. They share memory with data.
+// how many are its own. They may share memory with data.
 func decodeCommands(dst []Addressed, sizes []int, data []byte) ([]Addressed, []int, error) {
+	data, err := expandEntry(data)
+	if err != nil {
+		return dst, sizes, err
+	}
 	if len(data) == 0 || data[0] != entryCommands {
 		return dst, sizes, fmt.Errorf("%w: it does not hold commands", errEntry)
 	}

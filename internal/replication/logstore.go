@@ -54,7 +54,7 @@ type logStore struct {
 
 	mu          sync.Mutex // guards what follows; never held over a write
 	first, last uint64     // 0, 0: empty
-	sizes       []uint32   // of the entries from first to last
+	sizes       []uint32   // of the entries from first to last, before compression: they stand for work to apply them, too
 	bytes       int64      // sum of sizes
 	since       int64      // bytes appended since the last snapshot
 	sinceCount  uint64
@@ -103,6 +103,9 @@ func openLog(space *storage.Space, limits Limits, fatal func(error), full func()
 		s.last = index
 		value := it.Value()
 		size := len(value)
+		if l := (raft.Log{}); decodeLog(&l, index, value) == nil {
+			size += savedBytes(&l)
+		}
 		if size > 0 && raft.LogType(value[0]) == raft.LogConfiguration {
 			s.configurations = append(s.configurations, index)
 		}
@@ -273,7 +276,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		}
 		last = l.Index
 		buf = appendLog(buf[:0], l)
-		sizes[i] = uint32(len(buf))
+		sizes[i] = uint32(len(buf) + savedBytes(l))
 		b.Set(logKey(l.Index), buf)
 	}
 	commit := b.Begin

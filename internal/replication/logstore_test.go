@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -268,12 +270,40 @@ func TestCommandsCodec(t *testing.T) {
 	}
 }
 
+// TestEntriesAreCompressed holds that large entries are, where that pays, and that none expands beyond the bound.
+func TestEntriesAreCompressed(t *testing.T) {
+	noise := make([]byte, 2*leastCompressed)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	for i, c := range []struct {
+		command    []byte
+		compressed bool
+	}{{make([]byte, 100), false}, {make([]byte, leastCompressed), true}, {noise, false}, {make([]byte, mostCompressed), false}} {
+		commands := []Addressed{{7, c.command}}
+		data := encodeEntry([]*proposal{{commands: commands}})
+		got, _, err := decodeCommands(nil, nil, data)
+		if err != nil || !reflect.DeepEqual(got, commands) || (len(data) < len(c.command)) != c.compressed {
+			t.Errorf("command %d: %d bytes for %d, %v", i, len(data), len(c.command), err)
+		}
+		if size := len(data) + savedBytes(&raft.Log{Data: data}); size < len(c.command) || size > len(c.command)+16 {
+			t.Errorf("command %d counts as %d bytes", i, size)
+		}
+		if _, _, err := decodeCommands(nil, nil, data[:len(data)-1]); err == nil {
+			t.Errorf("command %d was taken without its end", i)
+		}
+	}
+	large := appendProposal(appendCommandsHeader(nil, 1), []Addressed{{7, make([]byte, mostCompressed)}})
+	if _, _, err := decodeCommands(nil, nil, append([]byte{entryCompressed}, s2.Encode(nil, large)...)); err == nil {
+		t.Error("an entry expanded beyond the bound")
+	}
+}
+
 func FuzzDecoders(f *testing.F) {
 	req := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 4, Entries: []*raft.Log{{Index: 5, Data: []byte("x")}}}
 	b, _ := encodeAppend(1, req, 100)
 	f.Add(b[4:])
 	f.Add(appendProposal(appendCommandsHeader(nil, 1), []Addressed{{3, []byte("c")}, {4, nil}}))
 	f.Add(appendChecksumEntry(nil, 300))
+	f.Add(encodeEntry([]*proposal{{commands: []Addressed{{3, make([]byte, leastCompressed)}}}}))
 	f.Add(encodeVote(1, 2, 3, 4, true)[4:])
 	f.Add(encodeInstall(1, &raft.InstallSnapshotRequest{}, token{}.encode())[4:])
 	f.Add(token{node: "a"}.encode())

@@ -391,7 +391,7 @@ func encodeEntry(batch []*proposal) []byte {
 	for _, p := range batch {
 		data = appendProposal(data, p.commands)
 	}
-	return data
+	return compressEntry(data)
 }
 
 // few is how many waiters the goroutine that applies entries tells itself: another one that does

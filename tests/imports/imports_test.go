@@ -17,6 +17,7 @@ const module = "github.com/ssmr/ssmr/"
 var owners = map[string][]string{
 	"github.com/hashicorp/raft":           {"internal/replication"},
 	"github.com/cockroachdb/pebble/v2":    {"internal/storage"},
+	"github.com/klauspost/compress":       {"internal/replication"},
 	"vitess.io/vitess":                    {"planner/dialect"},
 	"github.com/spf13/viper":              {"configs"},
 	"github.com/spf13/pflag":              {"configs"},
