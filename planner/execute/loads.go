@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -199,9 +198,6 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 	return nil
 }
 
-// batchBytes is about the memory that a batch of a load takes on its way to the partitions.
-const batchBytes = 6 << 20
-
 // lockLoads locks the ranges of the loads, as LOCK TABLE would, and takes the memory to send them.
 func (t *Transaction) lockLoads(ctx context.Context) error {
 	var parts []object.PartitionID
@@ -244,33 +240,6 @@ func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, 
 	}}
 }
 
-// stream has all loads staged, and fails where an id comes twice. The next batch is made ready while one is staged.
-func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
-	next, sent := new(loadBatch), new(loadBatch)
-	defer func() { sent.staging.Wait() }()
-	var last object.ID
-	for _, sets := range t.loads.byTable() {
-		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
-			if r := repeatedRow(rows, &last); r != nil {
-				return t.keyTaken(r.ID, r.Row)
-			}
-			if err := next.fill(ctx, t, rows); err != nil {
-				return err
-			}
-			if err := sent.finish(ctx, stage); err != nil {
-				return err
-			}
-			next, sent = sent, next
-			sent.send(stage)
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return sent.finish(ctx, stage)
-}
-
 // repeatedRow returns the first of ascending rows that has the id of the one before it. last is the id before the first, and becomes the last.
 func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 	for i := range rows {
@@ -278,81 +247,6 @@ func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 			return &rows[i]
 		}
 		*last = rows[i].ID
-	}
-	return nil
-}
-
-// loadBatch is new objects of one table on their way to the partitions. It is used again and again.
-type loadBatch struct {
-	*proposal // nil: there are none
-	room      []footprint.Object
-	objects   []*footprint.Object
-	parts     []command.Share
-
-	staging sync.WaitGroup // has what follows for itself
-	votes   []*command.Vote
-	err     error
-}
-
-// fill takes the rows that the transaction has not written since, and finds where they are to live.
-func (b *loadBatch) fill(ctx context.Context, t *Transaction, rows []spilled.Row) (err error) {
-	b.room, b.objects = slices.Grow(b.room[:0], len(rows)), b.objects[:0]
-	for _, r := range rows {
-		if _, own := t.print.Own(r.ID); !own {
-			b.room = append(b.room, footprint.Object{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row})
-			b.objects = append(b.objects, &b.room[len(b.room)-1])
-		}
-	}
-	if len(b.objects) == 0 {
-		return nil
-	}
-	if b.proposal, err = t.propose(ctx, nil, b.objects, nil, true); err != nil {
-		return err
-	}
-	return b.shareOut(ctx)
-}
-
-func (b *loadBatch) shareOut(ctx context.Context) (err error) {
-	if err = b.place(ctx); err == nil {
-		b.parts, err = b.shares(ctx)
-	}
-	return err
-}
-
-// send has the batch staged in the background.
-func (b *loadBatch) send(stage command.Stage) {
-	if b.proposal != nil {
-		b.staging.Go(func() {
-			defer b.x.caught(&b.err)
-			b.votes, b.err = stage(b.parts)
-		})
-	}
-}
-
-// finish returns when all that was sent is staged: what partitions have refused is sent again.
-func (b *loadBatch) finish(ctx context.Context, stage command.Stage) error {
-	for b.proposal != nil {
-		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
-			b.proposal = nil
-			return b.err
-		}
-		left := b.tables[0]
-		for i, v := range b.votes {
-			if v.Yes() {
-				left.leaveOut(b.parts[i].Partition)
-			} else if v.Refusal == nil && v.Conflict != nil {
-				if n := slices.IndexFunc(left.objects, func(o *footprint.Object) bool { return o.ID == v.Conflict.ID }); n >= 0 {
-					return b.t.keyTaken(left.objects[n].ID, left.objects[n].Row)
-				}
-			}
-		}
-		if _, err := b.take(ctx, b.parts, b.votes); err != nil {
-			return err
-		}
-		if err := b.shareOut(ctx); err != nil {
-			return err
-		}
-		b.send(stage)
 	}
 	return nil
 }
@@ -397,16 +291,4 @@ func (t *Transaction) keyTaken(id object.ID, row []byte) error {
 		}
 	}
 	return err
-}
-
-// leaveOut removes the objects of a partition.
-func (b *proposed) leaveOut(p object.PartitionID) {
-	n := 0
-	for i := range b.items {
-		if b.items[i].part != p {
-			b.items[n], b.objects[n] = b.items[i], b.objects[i]
-			n++
-		}
-	}
-	b.items, b.objects = b.items[:n], b.objects[:n]
 }

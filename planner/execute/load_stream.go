@@ -1,0 +1,226 @@
+package execute
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+)
+
+// A batch of a load is what spilled.Each gives at once. Where partitions write in place, a batch costs them less than its way
+// there and back: it is several such pieces then, within these bounds.
+const (
+	maxPieces     = 4
+	maxBatchBytes = 2 << 20
+	maxPartBytes  = 640 << 10
+	// rowOverhead is what a row takes in a command beside its id and its values.
+	rowOverhead = 16
+)
+
+// batchBytes is about the memory that a load takes on its way to the partitions.
+const batchBytes = 8 << 20
+
+// stream has all loads staged, and fails where an id comes twice.
+func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
+	for table, sets := range t.loads.byTable() {
+		if err := t.streamTable(ctx, t.print.Table(table), sets, stage); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// streamTable is stream of one table. The next batch is made ready while one is staged.
+func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, sets []*spilled.Rows, stage command.Stage) error {
+	next, sent := &loadBatch{t: t, table: table}, &loadBatch{t: t, table: table}
+	defer func() { sent.staging.Wait() }()
+	inPlace := false
+	flush := func() (err error) {
+		if inPlace, err = sent.finish(ctx, stage); err == nil {
+			next, sent = sent, next
+			sent.send(stage)
+		}
+		return err
+	}
+	var last object.ID
+	err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
+		if r := repeatedRow(rows, &last); r != nil {
+			return t.keyTaken(r.ID, r.Row)
+		}
+		if err := next.add(ctx, rows); err != nil || inPlace && next.hasRoom() {
+			return err
+		}
+		return flush()
+	})
+	if err == nil {
+		err = flush()
+	}
+	if err == nil {
+		_, err = sent.finish(ctx, stage)
+	}
+	return err
+}
+
+// loadBatch is new objects of one table on their way to the partitions. It is used again and again.
+type loadBatch struct {
+	t     *Transaction
+	table *catalog.Table
+	// direct has those of a static table by where they were to live when they were made, and pieces counts the calls of add.
+	direct map[object.PartitionID]*directPart
+	pieces int
+	// proposal finds out where they are to live: for other tables, and for what was refused.
+	*proposal
+	parts []command.Share
+
+	staging sync.WaitGroup // has what follows for itself
+	votes   []*command.Vote
+	err     error
+}
+
+type directPart struct {
+	effects []command.Effect
+	bytes   int
+}
+
+// add takes the rows that the transaction has not written since.
+func (b *loadBatch) add(ctx context.Context, rows []spilled.Row) error {
+	if print := b.t.print; print.Wrote(b.table.ID) {
+		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { _, own := print.Own(r.ID); return own })
+	}
+	if !b.table.Placement.Static {
+		return b.propose(ctx, rows)
+	}
+	if b.pieces++; b.direct == nil {
+		b.direct = make(map[object.PartitionID]*directPart)
+	}
+	for i := range rows {
+		r := &rows[i]
+		part := b.direct[r.At.Partition]
+		if part == nil {
+			part = new(directPart)
+			b.direct[r.At.Partition] = part
+		}
+		part.effects = append(part.effects, command.Effect{Target: command.Target{ID: r.ID, Version: r.At.Version, Row: r.Row}, Kind: command.EffectPut})
+		part.bytes += len(r.ID) + len(r.Row) + rowOverhead
+	}
+	return nil
+}
+
+// hasRoom reports whether one more piece fits, if it is like those before.
+func (b *loadBatch) hasRoom() bool {
+	all, largest := 0, 0
+	for _, part := range b.direct {
+		all, largest = all+part.bytes, max(largest, part.bytes)
+	}
+	n := b.pieces
+	return n > 0 && n < maxPieces && all+all/n <= maxBatchBytes && largest+largest/n <= maxPartBytes
+}
+
+// shareDirect makes parts of what add has taken.
+func (b *loadBatch) shareDirect() {
+	tables := []command.TableVersion{{Table: b.table.ID, Schema: b.table.Version}}
+	for _, p := range slices.Sorted(maps.Keys(b.direct)) {
+		part := b.direct[p]
+		if len(part.effects) == 0 { // rows may come partition after partition: its memory is not kept
+			delete(b.direct, p)
+			continue
+		}
+		b.parts = append(b.parts, command.Share{Partition: p, Part: command.Part{Tables: tables, Effects: part.effects}})
+		*part = directPart{effects: part.effects[:0]}
+	}
+	b.pieces = 0
+}
+
+// propose makes the parts of some rows by a proposal.
+func (b *loadBatch) propose(ctx context.Context, rows []spilled.Row) (err error) {
+	room, objects := make([]footprint.Object, len(rows)), make([]*footprint.Object, len(rows))
+	for i, r := range rows {
+		room[i] = footprint.Object{ID: r.ID, Place: footprint.Place{Location: r.At}, Kind: command.EffectPut, Row: r.Row}
+		objects[i] = &room[i]
+	}
+	if b.proposal, err = b.t.propose(ctx, nil, objects, nil, true); err != nil {
+		return err
+	}
+	return b.shareOut(ctx)
+}
+
+func (b *loadBatch) shareOut(ctx context.Context) (err error) {
+	if err = b.place(ctx); err == nil {
+		b.parts, err = b.shares(ctx)
+	}
+	return err
+}
+
+// send has the batch staged in the background.
+func (b *loadBatch) send(stage command.Stage) {
+	if b.pieces > 0 {
+		b.shareDirect()
+	}
+	if len(b.parts) > 0 {
+		b.staging.Go(func() {
+			defer b.t.x.caught(&b.err)
+			b.votes, b.err = stage(b.parts)
+		})
+	}
+}
+
+// finish returns when all that was sent is staged: what partitions have refused is sent again. It reports whether that was
+// written in place.
+func (b *loadBatch) finish(ctx context.Context, stage command.Stage) (inPlace bool, err error) {
+	for len(b.parts) > 0 {
+		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
+			b.parts, b.proposal = nil, nil
+			return !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.InPlace }), b.err
+		}
+		if err := b.keepRefused(ctx); err != nil {
+			return false, err
+		}
+		b.send(stage)
+	}
+	return false, nil
+}
+
+// keepRefused makes new parts of the objects that were not staged.
+func (b *loadBatch) keepRefused(ctx context.Context) error {
+	var rows []spilled.Row
+	for i, v := range b.votes {
+		part := &b.parts[i]
+		if v.Yes() {
+			if b.proposal != nil {
+				b.tables[0].leaveOut(part.Partition)
+			}
+			continue
+		}
+		for _, e := range part.Part.Effects {
+			if v.Refusal == nil && v.Conflict != nil && v.Conflict.ID == e.ID {
+				return b.t.keyTaken(e.ID, e.Row)
+			}
+			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row})
+		}
+	}
+	if b.proposal == nil { // it hears the refusals once more
+		return b.propose(ctx, rows)
+	}
+	if _, err := b.take(ctx, b.parts, b.votes); err != nil {
+		return err
+	}
+	return b.shareOut(ctx)
+}
+
+// leaveOut removes the objects of a partition.
+func (b *proposed) leaveOut(p object.PartitionID) {
+	n := 0
+	for i := range b.items {
+		if b.items[i].part != p {
+			b.items[n], b.objects[n] = b.items[i], b.objects[i]
+			n++
+		}
+	}
+	b.items, b.objects = b.items[:n], b.objects[:n]
+}
