@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -157,6 +158,9 @@ func (r *Reader) matchHeader(ctx context.Context) error {
 	return err
 }
 
+// sharedLine is how long a line without escapes can be whose fields share their memory.
+const sharedLine = 1 << 10
+
 // fields cuts the line in hand into its fields. Missing ones are an error, but for a header.
 func (r *Reader) fields(ctx context.Context, use func(i int, value string, null bool) error) error {
 	header := r.lines == 1 && r.Header != NoHeader
@@ -164,6 +168,17 @@ func (r *Reader) fields(ctx context.Context, use func(i int, value string, null 
 		return nil
 	}
 	n, rest, more := 0, r.line, true
+	if !r.CSV && len(rest) <= sharedLine && bytes.IndexByte(rest, '\\') < 0 {
+		for line := string(rest); more; n++ {
+			value, end := line, strings.IndexByte(line, r.Delimiter)
+			if more = end >= 0; more {
+				value, line = line[:end], line[end+1:]
+			}
+			if err := use(n, value, value == r.Null); err != nil {
+				return err
+			}
+		}
+	}
 	for ; more; n++ {
 		var raw []byte
 		var quoted bool
