@@ -22,6 +22,7 @@ func runCopy(r *reporter, o options) {
 		{name: "postgres", host: harness.StartPostgres(r, o.nodes), user: "postgres", database: "postgres"},
 		startCluster(r, o, ""),
 	}
+	prepare(r, systems[1:]) // the client is at the leader, as PostgreSQL's is at its primary
 	var data bytes.Buffer
 	payload := strings.Repeat("x", 76)
 	for i := range copied {
