@@ -51,6 +51,9 @@ func (e *Env) spendOn(x *extent) error {
 	return e.Spend(int64(x.nodes))
 }
 
+// Yield says that evaluation pauses: others need not wait for the end of its turn.
+func (e *Env) Yield() { e.Turns.Yield(&e.turn) }
+
 // look asks whether evaluation may go on, and for how long.
 func (e *Env) look() error {
 	e.work += e.untilLook // what was spent beyond the last look's allowance

@@ -28,8 +28,9 @@ func New(check func() error) *Turns { return &Turns{make(chan struct{}, max(1, p
 
 // Turn is the last one of a computation. The zero value is that of one that begins.
 type Turn struct {
-	ends time.Time
-	err  error // that has ended the computation
+	ends  time.Time
+	timer *time.Timer // gives its slot back; nil: it has none
+	err   error       // that has ended the computation
 }
 
 // Next is called by a computation from time to time, several times in a turn. At the end of its turn
@@ -49,10 +50,19 @@ func (t *Turns) Next(turn *Turn) error {
 			return turn.err
 		}
 		t.slots <- struct{}{}
-		// A turn that nobody ends: its computation may be over before, or wait for something.
-		time.AfterFunc(Length, func() { <-t.slots })
+		// Nobody has to end a turn: its computation may be over before, or wait for something.
+		turn.timer = time.AfterFunc(Length, func() { <-t.slots })
 		now = time.Now()
 	}
 	turn.ends = now.Add(Length)
 	return nil
+}
+
+// Yield gives others what is left of a turn that was waited for. The computation waits for another one when it goes on.
+func (t *Turns) Yield(turn *Turn) {
+	if turn.timer != nil && turn.timer.Stop() {
+		turn.ends = turn.ends.Add(-Length)
+		<-t.slots
+	}
+	turn.timer = nil
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -28,6 +29,26 @@ func TestTurns(t *testing.T) {
 	over.Store(true)
 	<-all.slots
 	done.Wait()
+}
+
+// TestYield: who pauses frees the slot at once, and only once, and takes another turn when it goes on.
+func TestYield(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, turn := &Turns{make(chan struct{}, 1), func() error { return nil }}, Turn{ends: time.Now().Add(-Length)}
+		for range 3 {
+			if _ = all.Next(&turn); len(all.slots) != 1 {
+				t.Fatal("it goes on without a turn")
+			}
+			all.Yield(&turn)
+			if all.Yield(&turn); len(all.slots) != 0 {
+				t.Fatal("the slot is kept")
+			}
+		}
+		all.slots <- struct{}{} // another's
+		if time.Sleep(2 * Length); len(all.slots) != 1 {
+			t.Error("a slot was given back twice")
+		}
+	})
 }
 
 // TestShort: what is short waits for nobody.

@@ -99,8 +99,9 @@ func (c *cache) Add(ctx context.Context, bytes int64) error {
 	return c.cached.Add(ctx, bytes)
 }
 
-// Rest gives back what it has for rows, until the next one.
+// Rest gives back its turn, and what it has for rows, until the next one.
 func (w *Worker) Rest() {
+	w.Env.Yield()
 	w.shrink()
 	if cap(w.room) > maxRoom {
 		w.room = nil
