@@ -65,7 +65,7 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 		if b = datum.AppendTextLong(b, v, w.Columns[i].Type, w.Format, w.Meter); datum.Spent(w.Meter, len(b)-start) != nil {
 			return b
 		}
-		if w.CSV || w.escapes(b[start:]) {
+		if w.CSV || !w.plainNumber(v, i) && w.escapes(b[start:]) {
 			w.value = append(w.value[:0], b[start:]...)
 			b = w.appendField(b[:start], string(w.value), forced(w.ForceQuote, i))
 		}
@@ -113,6 +113,11 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 		from = i + 1
 	}
 	return append(b, s[from:]...)
+}
+
+// plainNumber reports whether a value is known to be written as digits and a sign, none of which is the delimiter.
+func (w *Writer) plainNumber(v *datum.Datum, column int) bool {
+	return w.Delimiter == '\t' && v.Kind() == datum.KindInt && !w.Columns[column].Type.IsOIDAlias()
 }
 
 // escapes reports whether a field of the text format may have characters that are not written as they are. It looks at
