@@ -217,3 +217,17 @@ func TestStepsTakeWhatTheyAreGiven(t *testing.T) {
 		}
 	}
 }
+
+// TestGroupsNeedNoSureSender holds that a row is found absent where its group lives, whatever the sender is sure of, and nowhere else.
+func TestGroupsNeedNoSureSender(t *testing.T) {
+	a, _ := grouped(t, false)
+	absent := func(group int) string {
+		return a.validate(&command.Part{Tables: []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
+			Effects: []command.Effect{{Target: command.Target{ID: memberID(t, groupTable, group, 5), Version: 10, Unsure: true}}}})
+	}
+	a.createMember(groupTable, 7, 1, 10)
+	a.expect("of a group that is here", absent(7), "yes")
+	a.expect("of one that is not known", absent(8), "elsewhere")
+	a.do(departure(t, 20, 2, 7))
+	a.expect("of one that has left", absent(7), "elsewhere p2@20")
+}

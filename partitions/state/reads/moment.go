@@ -139,7 +139,7 @@ func (c *moment) visibleStateOf(v *command.View) (stored.Visible, error) {
 		return c.pinned.visibleState(v)
 	case c.space != nil:
 		store := objects.Store{Reader: c.space, Cache: &c.m.Cache, Looks: &c.looks}
-		return stored.Visible{State: objects.State{Store: store, Hidden: *c.newest.hidden}}, nil
+		return stored.Visible{State: objects.State{Store: store, Hidden: *c.newest.hidden}, Groups: c.schema.Members}, nil
 	case c.snap != nil:
 		return c.newest.visibleState(c.snap)
 	}

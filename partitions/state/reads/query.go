@@ -167,12 +167,8 @@ func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
 	if group.Table() != q.t.Desc.Placement.Group.ID { // the span names no group
 		return 0
 	}
-	store := objects.Store{Reader: space, Cache: &q.m.Cache}
-	b, found, _ := store.Value(group, func() []byte { return stored.AppendObjectKey(nil, stored.PrefixMarkers, group) })
-	if !found {
-		return 0
-	}
-	if m, err := stored.DecodeMarker(b); err == nil && m.Kind == stored.Vacant {
+	state := stored.State{Store: objects.Store{Reader: space, Cache: &q.m.Cache}}
+	if m, found, _ := state.GroupMarker(group); found && m.Kind == stored.Vacant {
 		return m.Version
 	}
 	return 0

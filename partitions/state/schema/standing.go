@@ -86,13 +86,19 @@ func (v *Schema) arrival(src Source, move object.LocationVersion, id object.ID) 
 	return Awaited, nil
 }
 
-// StandAbsent is Stand for an object that is not here. creating is as there.
+// StandAbsent is Stand for an object that is not here, beside the log. creating is as there. A sender need not be sure
+// where the partition is: it remembers the groups that it has.
 func (v *Schema) StandAbsent(t *Table, src Source, target *command.Target, creating bool) (Standing, object.Location, error) {
 	st, where, _, err := v.Stand(t, src, target, creating)
-	if st == Owned && target.Unsure {
-		return Elsewhere, object.Location{}, err
+	if st != Owned || !target.Unsure || err != nil {
+		return st, where, err
 	}
-	return st, where, err
+	if t.Desc.Grouped() {
+		if m, found, err := src.Marker(t.Desc.DirectoryID(target.ID)); found && m.Kind == stored.Vacant || err != nil {
+			return Owned, where, err
+		}
+	}
+	return Elsewhere, object.Location{}, nil
 }
 
 // Refuse adds a target that is not the partition's to the refusal of a

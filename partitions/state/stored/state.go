@@ -18,7 +18,16 @@ func In(r storage.Reader) State { return State{objects.Store{Reader: r}} }
 func (s State) Marker(id object.ID) (Marker, bool, error) {
 	s.Look()
 	var key [128]byte
-	b, found, err := s.Reader.Get(nil, AppendObjectKey(key[:0], PrefixMarkers, id))
+	return foundMarker(s.Reader.Get(nil, AppendObjectKey(key[:0], PrefixMarkers, id)))
+}
+
+// GroupMarker is Marker of a group, by the Store's cache, which has to be set.
+func (s State) GroupMarker(group object.ID) (Marker, bool, error) {
+	s.Look()
+	return foundMarker(s.Value(group, func() []byte { return AppendObjectKey(nil, PrefixMarkers, group) }))
+}
+
+func foundMarker(b []byte, found bool, err error) (Marker, bool, error) {
 	if err != nil || !found {
 		return Marker{}, false, err
 	}

@@ -17,6 +17,8 @@ type Visible struct {
 	objects.State
 	include  []object.TransactionID   // their staged effects count
 	Outgoing []object.LocationVersion // moves whose objects count as being here; newest first
+	// Groups has the numbers of groups as its keys, where the Store has a cache.
+	Groups map[object.TableID][]object.TableID
 }
 
 // NewVisible is a state in which the staged effects of some transactions, and the
@@ -82,6 +84,9 @@ func (s *Visible) Marker(id object.ID) (Marker, bool, error) {
 		case e.Unmark || e.Present:
 			return Marker{}, false, nil
 		}
+	}
+	if s.Groups[id.Table()] != nil {
+		return s.Stored().GroupMarker(id)
 	}
 	return s.Stored().Marker(id)
 }
