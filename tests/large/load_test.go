@@ -205,6 +205,22 @@ func TestLoadByAlter(t *testing.T) {
 	l.does("INSERT INTO t VALUES (-1, 'name 17')", "23505")
 }
 
+// TestLoadFollowsMoves holds that rows go to where their groups have moved since they were made.
+func TestLoadFollowsMoves(t *testing.T) {
+	node := harness.Start(t, 1, smallTransactions...).Nodes[0]
+	l, other := newLoader(t, node), newLoader(t, node)
+	l.does("CREATE TABLE t (id int, name text, parent int, PRIMARY KEY (parent, id)) WITH ('placement.group' = 'parent')", "")
+	l.does("INSERT INTO t SELECT -1, 'first', generate_series(0, 9)", "")
+	l.does("BEGIN", "")
+	l.loads("t", 0, 20_000, "", "")
+	for parent := range 5 {
+		other.does(fmt.Sprintf("MOVE GROUP t WHERE parent = %d TO PARTITION 2", parent), "")
+	}
+	l.does("COMMIT", "")
+	l.finds("SELECT count(name) FROM t", 20_010)
+	l.finds("SELECT count(*) FROM t WHERE parent < 5 AND _partition = 2", 10_005)
+}
+
 // TestLoadStartsOver holds that a COPY whose table is changed under it reads its data once more, from disk.
 func TestLoadStartsOver(t *testing.T) {
 	node := harness.Start(t, 1, smallTransactions...).Nodes[0]
