@@ -125,15 +125,21 @@ func (c *conn) cancelRunning(cause error) bool {
 	return c.running
 }
 
-// endIfLost cancels the statement that runs when its client has left. It reports whether one runs.
-func (c *conn) endIfLost() bool {
+// isWatched reports whether a statement runs whose client is not known to have left.
+func (c *conn) isWatched() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.running && !c.lost
+}
+
+// endIfLost cancels the statement that runs when its client has left.
+func (c *conn) endIfLost() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running && !c.lost && socket.HungUp(c.socket) {
 		c.lost = true
 		c.cancel(errClientLost)
 	}
-	return c.running
 }
 
 // wake ends the wait for the client's next message.

@@ -108,6 +108,7 @@ const lookForClients, perClient, perRunning = 5 * time.Millisecond, 10 * time.Mi
 // neither reads nor writes would not learn of it.
 func (s *Server) watch() {
 	var conns []*conn
+	var sockets []net.Conn
 	for running := 0; ; {
 		if running == 0 {
 			select {
@@ -123,12 +124,18 @@ func (s *Server) watch() {
 		if ended {
 			return
 		}
-		running = 0
+		sockets = sockets[:0]
 		for _, c := range conns {
-			if c.endIfLost() {
-				running++
+			if c.isWatched() {
+				sockets = append(sockets, c.socket)
 			}
 		}
+		if running = len(sockets); socket.MayHaveHungUp(sockets) {
+			for _, c := range conns {
+				c.endIfLost()
+			}
+		}
+		clear(sockets)
 		clear(conns)
 	}
 }

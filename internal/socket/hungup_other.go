@@ -3,4 +3,4 @@
 package socket
 
 // Who reads or writes learns it.
-func hungUp(uintptr) bool { return false }
+func anyHungUp(...uintptr) bool { return false }

@@ -12,6 +12,7 @@ import (
 type conn struct {
 	net.Conn
 	raw     syscall.RawConn
+	fd      uintptr // another one's, once it is closed
 	in, out transfer
 	waited  bool // for something to read, since Waited was asked
 
@@ -40,6 +41,7 @@ func Quick(c net.Conn) net.Conn {
 		return c
 	}
 	q := &conn{Conn: c, raw: raw}
+	_ = raw.Control(func(fd uintptr) { q.fd = fd }) // it fails if the connection is closed
 	q.in.try = func(fd uintptr) bool {
 		q.in.n, q.in.err = Read(fd, q.in.p)
 		q.waited = q.waited || q.in.err == syscall.EAGAIN
@@ -102,6 +104,17 @@ func HungUp(c net.Conn) bool {
 		return false
 	}
 	gone := false
-	_ = q.raw.Control(func(fd uintptr) { gone = hungUp(fd) }) // an error says that this end is closed
+	_ = q.raw.Control(func(fd uintptr) { gone = anyHungUp(fd) }) // an error says that this end is closed
 	return gone
+}
+
+// MayHaveHungUp reports, by one system call, whether HungUp may be true of one of some connections.
+func MayHaveHungUp(conns []net.Conn) bool {
+	fds := make([]uintptr, 0, len(conns))
+	for _, c := range conns {
+		if q, ok := c.(*conn); ok {
+			fds = append(fds, q.fd)
+		}
+	}
+	return len(fds) > 0 && anyHungUp(fds...)
 }

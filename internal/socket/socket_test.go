@@ -83,11 +83,11 @@ func TestHungUp(t *testing.T) {
 	if _, err := other.Write([]byte("not read")); err != nil {
 		t.Fatal(err)
 	}
-	if HungUp(quick) {
+	if HungUp(quick) || MayHaveHungUp([]net.Conn{quick}) {
 		t.Error("it hung up while it was there")
 	}
 	_ = other.Close()
-	for deadline := time.Now().Add(30 * time.Second); !HungUp(quick); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !HungUp(quick) || !MayHaveHungUp([]net.Conn{nil, quick}); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("it did not hang up")
 		}
