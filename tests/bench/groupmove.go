@@ -51,13 +51,24 @@ type stops struct {
 
 type stop struct{ from, to time.Time }
 
-const longStop = 5 * time.Millisecond
+func (s stop) length() time.Duration { return s.to.Sub(s.from) }
+
+// Stops are kept from longStop on, and printed one by one from toldStop on.
+const longStop, toldStop = 5 * time.Millisecond, 70 * time.Millisecond
+
+// within is the longest part that a stop has of another one.
+func (s *stops) within(other stop) (longest time.Duration) {
+	for _, p := range s.long {
+		longest = max(longest, min(p.length(), other.length(), p.to.Sub(other.from), other.to.Sub(p.from)))
+	}
+	return longest
+}
 
 // around is the longest stop that reaches into the second before a moment, or the one behind.
 func (s *stops) around(at time.Time) (longest time.Duration) {
 	for _, p := range s.long {
 		if p.to.After(at.Add(-time.Second)) && p.from.Before(at.Add(time.Second)) {
-			longest = max(longest, p.to.Sub(p.from))
+			longest = max(longest, p.length())
 		}
 	}
 	return longest
@@ -170,6 +181,12 @@ func (m *groupMove) round(ctx context.Context, conn *pgx.Conn) {
 		quantile(m.waits[moving], 0.99), max(quantile(m.waits[still], 0.99), quantile(m.waits[stillAgain], 0.99)),
 		milliseconds(m.writes.longest[moving]), milliseconds(max(m.writes.longest[still], m.writes.longest[stillAgain])),
 		milliseconds(m.others.longest[moving]), milliseconds(m.disk.longest[moving]), milliseconds(m.writes.around(arrived)))
+	for _, s := range m.writes.long {
+		if s.length() >= toldStop {
+			fmt.Printf("# no write for %.0f ms, %.1f s from the switch; for %.0f ms of these the file beside the cluster was not synced either\n",
+				milliseconds(s.length()), s.from.Sub(arrived).Seconds(), milliseconds(m.disk.within(s)))
+		}
+	}
 }
 
 // awaitDiscard waits until the source has removed the rows that were left there, which is part of what a move costs.

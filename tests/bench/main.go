@@ -65,7 +65,7 @@ func main() {
 	flag.StringVar(&clients, "clients", "", "numbers of clients; by default 1,16,64,256, for tpcb 1,8,64")
 	flag.DurationVar(&o.time, "time", 5*time.Second, "length of one measurement")
 	flag.IntVar(&o.rounds, "rounds", 2, "measurements of each system, in turns")
-	flag.StringVar(&only, "only", "read,update,hot,insert", "kinds of traffic; also read_only, read_write (sysbench's OLTP), tpcc (TPC-C's transactions), tpcb (pgbench's tpcb-like, scales 1 and 10), transfer1, transfer2 (transactions within one partition, and over two), transfer1s, transfer2s (the same as one statement), contended, contendeds (10 accounts), shares (of transfers over two partitions), tls (reads with TLS and without, for each system), copy (by itself: COPY of 1,000,000 rows, in and out), scans (by itself: statements that read 500,000 rows), and, without PostgreSQL, policyinserts (inserts by placement) tenants and tenantsnear (transactions over five objects of a tenant, by placement, with all clients at one node, and near their tenants), rooms (a chat, by placement), joins (orders and their lines, by placement), and groupmove (a large group moves beside traffic)")
+	flag.StringVar(&only, "only", "read,update,hot,insert", "kinds of traffic; also read_only, read_write (sysbench's OLTP), tpcc (TPC-C's transactions), tpcb (pgbench's tpcb-like, scales 1 and 10), transfer1, transfer2 (transactions within one partition, and over two), transfer1s, transfer2s (the same as one statement), contended, contendeds (10 accounts), shares (of transfers over two partitions), tls (reads with TLS and without, for each system), copy (by itself: COPY of 1,000,000 rows, in and out), scans (by itself: statements that read 500,000 rows), and, without PostgreSQL, policyinserts (inserts by placement) tenants and tenantsnear (transactions over five objects of a tenant, by placement, with all clients at one node, and near their tenants), rooms (a chat, by placement), joins (orders and their lines, by placement), indexes (what a local index costs), indexbuilds (by itself: indexes on 1,000,000 rows beside traffic), and groupmove (a large group moves beside traffic)")
 	flag.IntVar(&o.size, "size", 64, "megabytes of the group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
 	flag.IntVar(&o.groups, "groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
@@ -100,6 +100,10 @@ func main() {
 	}
 	if slices.Equal(o.only, []string{"scans"}) {
 		runScans(r, o)
+		return
+	}
+	if slices.Equal(o.only, []string{indexBuilds}) {
+		runIndexBuilds(r, o)
 		return
 	}
 	if wantsPostgres(o.only) {
@@ -172,8 +176,8 @@ func needsTables(name string) bool {
 }
 
 // startCluster starts ssmr; an empty program is that of this checkout.
-func startCluster(r *reporter, o options, program string) system {
-	cluster := harness.Prepare(r, o.nodes, "--groups", strconv.Itoa(o.groups))
+func startCluster(r *reporter, o options, program string, flags ...string) system {
+	cluster := harness.Prepare(r, o.nodes, append(flags, "--groups", strconv.Itoa(o.groups))...)
 	name := "ssmr"
 	for _, n := range cluster.Nodes {
 		if program != "" {

@@ -37,7 +37,7 @@ func wantsPostgres(only []string) bool {
 }
 
 func isPlacements(name string) bool {
-	return name == policyInserts || name == tenantTraffic || name == tenantsNear || name == roomTraffic || name == joinTraffic
+	return name == policyInserts || name == tenantTraffic || name == tenantsNear || name == roomTraffic || name == joinTraffic || name == indexTraffic
 }
 
 // home is the least that a policy can be. This program serves it where a server has
@@ -118,6 +118,9 @@ func runPlacements(r *reporter, o options) {
 	}
 	if slices.Contains(o.only, joinTraffic) {
 		p.joins()
+	}
+	if slices.Contains(o.only, indexTraffic) {
+		p.indexes()
 	}
 }
 
