@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// A large transaction is staged, and carried out, in steps. Each partition sends its next one as soon as the last is applied, so
+// A large transaction is staged, and carried out, in steps, and so is an index built. Each partition sends its next one as soon as the last is applied, so
 // that every entry of a log would be full of them, and whoever else writes would wait for two or three of those. Therefore the
 // leader spaces them out while others write: one step at a time, and a pause behind it where others have come meanwhile.
 const (
@@ -56,13 +56,15 @@ func (p *pace) took(d time.Duration) {
 	p.step += (min(d, longestStep) - p.step) / 4
 }
 
-// isStep reports whether a command of that cost stages, or carries out, a part of a large transaction.
+// isStep reports whether a command of that cost stages, or carries out, a part of a large transaction, or builds one of an index.
 func isStep(body command.Body, cost time.Duration) bool {
 	switch b := body.(type) {
 	case *command.Prepare:
 		return cost >= stepCost && (b.More || b.Continues)
 	case *command.Conclude:
 		return cost >= stepCost*time.Duration(max(len(b.Commit), 1))
+	case *command.BuildIndex:
+		return cost >= stepCost
 	}
 	return false
 }
