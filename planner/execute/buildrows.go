@@ -77,7 +77,7 @@ func (e *Execution) buildRows(ctx context.Context, c *constraints, told *progres
 			settings := *e.settings
 			settings.Memory = settings.Memory.Beside()
 			defer settings.Memory.Close()
-			if err := b.work(ctx, &Execution{x: e.x, settings: &settings, facts: e.facts, depth: e.depth}); err != nil {
+			if err := b.work(ctx, &Execution{x: e.x, settings: &settings, facts: e.facts}); err != nil {
 				stop(err)
 			}
 		})

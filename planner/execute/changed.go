@@ -80,10 +80,8 @@ func (e *Execution) finishChanges(ctx context.Context) error {
 	defer e.present()()
 	unchecked := e.unchecked
 	e.unchecked = nil
-	for _, rows := range unchecked {
-		if err := e.upholdKeys(ctx, rows.of, rows.changes); err != nil {
-			return err
-		}
+	if err := e.upholdKeys(ctx, unchecked...); err != nil {
+		return err
 	}
 	if !e.plan.Changes() {
 		return nil

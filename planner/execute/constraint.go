@@ -33,13 +33,20 @@ func (e *Execution) constrained() bool {
 	if x, ok := root.(*plan.Explain); ok && x.Analyze {
 		root = x.Plan.Root
 	}
+	return e.constraintsOfRoot(root) != nil
+}
+
+// constraintsOfRoot is constraintsOf of a statement.
+func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
 	switch r := root.(type) {
 	case *plan.Insert:
-		return e.constraintsOf(r.Table, command.Create, r.Program.Set) != nil
+		return e.constraintsOf(r.Table, command.Create, r.Program.Set)
 	case *plan.Modify:
-		return e.constraintsOf(r.Table, r.Kind, r.Program.Set) != nil
+		return e.constraintsOf(r.Table, r.Kind, r.Program.Set)
+	case *plan.ModifyRows:
+		return e.constraintsOf(r.Table, r.Kind, r.Program.Set)
 	}
-	return false
+	return nil
 }
 
 // constraintsOf are those that a write concerns; nil if there are none. Of an update that depends on what
@@ -154,43 +161,72 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 			return err
 		}
 	}
-	if e.plan.Changes() && len(c.keys)+len(c.referrers) > 0 { // another part may bring the parent, or take the children away
+	if len(c.keys)+len(c.referrers) == 0 {
+		return nil
+	}
+	if e.plan.Changes() || e.cascades { // another write may bring the parent, or take the children away
 		e.unchecked = append(e.unchecked, uncheckedRows{c, changes})
 		return nil
 	}
-	return e.upholdKeys(ctx, c, changes)
+	return e.upholdKeys(ctx, uncheckedRows{c, changes})
 }
 
-// uncheckedRows are changes whose foreign keys wait for the end of the statement.
+// uncheckedRows are changes whose foreign keys are still to be upheld.
 type uncheckedRows struct {
 	of      *constraints
 	changes []rowChange
 }
 
-// upholdKeys is uphold of foreign keys: the table's, and those that refer to it.
-func (e *Execution) upholdKeys(ctx context.Context, c *constraints, changes []rowChange) error {
-	if err := e.followParents(ctx, c, changes); err != nil {
-		return err
-	}
-	for _, k := range c.keys {
-		if e.tx.defers(k.OID, k.Deferrable, k.Deferred) {
-			for i, change := range changes {
-				if err := look(ctx, i); err != nil {
-					return err
-				}
-				var err error
-				if values, ok := valuesOf(change.new, k.Columns); ok {
-					err = e.deferKey(ctx, c.table, k, values, false)
-				} else {
-					err = e.matchFull(c.table, k, change.new)
-				}
-				if err != nil {
+// upholdKeys is uphold of foreign keys: those of the tables, and those that refer to them. It goes breadth first, as
+// PostgreSQL's queue of triggers does. Of each level the changes come first, then the refusals: rows that go as well are in
+// nobody's way.
+func (e *Execution) upholdKeys(ctx context.Context, level ...uncheckedRows) error {
+	defer func() { e.unchecked = nil }()
+	for changed := false; len(level) > 0; level, e.unchecked = e.unchecked, nil {
+		for _, refuses := range []bool{false, true} {
+			for _, rows := range level {
+				if err := e.followParents(ctx, rows, refuses); err != nil {
 					return err
 				}
 			}
-			continue
 		}
-		if err := e.findParents(ctx, c.table, k, changes); err != nil {
+		changed = changed || len(e.unchecked) > 0
+		for _, rows := range level {
+			for _, k := range rows.of.keys {
+				if err := e.upholdKey(ctx, rows, k, changed); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// upholdKey sees to it that rows have their parents, now or when the foreign key is due. changed says that foreign keys may
+// have changed the rows since.
+func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalog.ForeignKey, changed bool) error {
+	t, defers := rows.of.table, e.tx.defers(k.OID, k.Deferrable, k.Deferred)
+	if !defers {
+		if err := e.findParents(ctx, t, k, rows.changes); !changed || !withoutParent(err) {
+			return err
+		}
+	}
+	for i, change := range rows.changes {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
+		var err error
+		switch values, ok := valuesOf(change.new, k.Columns); {
+		case !ok:
+			err = e.matchFull(t, k, change.new)
+		case defers:
+			err = e.deferKey(ctx, t, k, values, false)
+		default:
+			if err = e.findParents(ctx, t, k, rows.changes[i:i+1]); withoutParent(err) {
+				err = e.refuseOrphans(ctx, t, k, values, false)
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -221,15 +221,21 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	}
 	for i, key := range keys {
 		values, _ := valuesOf(rows[i].new, k.Columns)
-		err := e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values})
-		if withoutParent(err) && !key.lost {
-			err = e.errNoParent(child, k, parent, values)
-		}
-		if err != nil {
+		if err := e.refuseOrphans(ctx, child, k, values, key.lost); err != nil {
 			return e.toClient(err)
 		}
 	}
 	return nil
+}
+
+// refuseOrphans fails if rows refer to a key that no parent has; lost says that one had it.
+func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, values []datum.Datum, lost bool) error {
+	parent := e.catalog().TableByOID(k.Parent)
+	err := e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values})
+	if withoutParent(err) && !lost {
+		return e.errNoParent(child, k, parent, values)
+	}
+	return err
 }
 
 func withoutParent(err error) bool {

@@ -38,7 +38,7 @@ type Execution struct {
 	point    *keyRows    // for the first look-up by keys; nil until there is one
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
-	depth    int32       // of the foreign keys that have led to it
+	cascades bool        // it is the action of a foreign key
 	refills  bool        // it is a part of a schema change (see refill)
 	ended    bool
 	outdated bool // a row that it has read without a lock has changed since (plan.Lock, plan.LockRows)
@@ -46,7 +46,7 @@ type Execution struct {
 	wantsOthers bool
 	drafts      []draftRead
 
-	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH
+	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH, and of what foreign keys have changed
 }
 
 // Start begins to execute a plan. A statement that changes something is carried
@@ -78,7 +78,7 @@ func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settin
 // step makes an execution for something that e does on its way. The caller closes it.
 func (e *Execution) step(ctx context.Context, tx *Transaction) *Execution {
 	sub := e.x.execution(ctx, &plan.Plan{}, e.settings, tx)
-	sub.facts, sub.depth = e.facts, e.depth
+	sub.facts = e.facts
 	sub.prepare()
 	return sub
 }
@@ -147,7 +147,7 @@ func changesMore(root plan.Root) bool {
 	case *plan.ChangeDefinitions:
 		return r.CreatesDatabase() || len(r.Altered) > 0
 	case *plan.AlterTable:
-		return !r.Drop.None() || len(r.Altered) > 0 || r.Refill != nil || !r.None && (len(r.Definitions.Set) > 0 || r.Spec.Verifies() && !builds(r.Spec.Table))
+		return r.Atomic || !r.Drop.None() || len(r.Altered) > 0 || r.Refill != nil || !r.None && (len(r.Definitions.Set) > 0 || r.Spec.Verifies() && !builds(r.Spec.Table))
 	}
 	return false
 }

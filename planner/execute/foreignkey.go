@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -154,35 +156,100 @@ type lostKey struct {
 	old, new []datum.Datum // new is nil where the row is gone
 }
 
-// followParents does what foreign keys of other tables say of rows whose parents are gone, or have other
-// keys now. First come the changes, then the refusals: rows that go as well are in nobody's way.
-func (e *Execution) followParents(ctx context.Context, c *constraints, changes []rowChange) error {
-	for _, refuses := range []bool{false, true} {
-		for _, r := range c.referrers {
-			for i, lost := range lostKeys(changes, r.Key) {
-				if err := look(ctx, i); err != nil {
-					return err
-				}
-				action := r.Key.OnDelete
-				if lost.new != nil {
-					action = r.Key.OnUpdate
-				}
-				if refuses != (action <= catalog.Restrict) {
-					continue
-				}
-				if action == catalog.NoAction && e.tx.defers(r.Key.OID, r.Key.Deferrable, r.Key.Deferred) {
-					if err := e.deferKey(ctx, r.Table, r.Key, lost.old, true); err != nil {
-						return err
-					}
-					continue
-				}
-				if err := e.followParent(ctx, c.table, r, action, lost); err != nil {
-					return err
-				}
+// followParents does what foreign keys say of rows whose parents are gone, or have other keys now: the actions that
+// refuse, or those that change rows. These changes are added to e.unchecked.
+func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refuses bool) error {
+	for _, r := range rows.of.referrers {
+		list := lostKeys(rows.changes, r.Key)
+		if !refuses && r.Key.OnUpdate == catalog.Cascade && len(list) > 1 {
+			var err error
+			if list, err = e.vacantFirst(ctx, r, list); err != nil {
+				return err
+			}
+		}
+		for i, lost := range list {
+			if err := look(ctx, i); err != nil {
+				return err
+			}
+			action := r.Key.OnDelete
+			if lost.new != nil {
+				action = r.Key.OnUpdate
+			}
+			var err error
+			switch {
+			case refuses != (action <= catalog.Restrict):
+			case action == catalog.NoAction && e.tx.defers(r.Key.OID, r.Key.Deferrable, r.Key.Deferred):
+				err = e.deferKey(ctx, r.Table, r.Key, lost.old, true)
+			default:
+				err = e.followParent(ctx, rows.of.table, r, action, lost)
+			}
+			if err != nil {
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// vacantFirst orders lost keys so that rows follow their parent to a key only when those of its former owner have left it
+// (SET id = id - 1): else both would go on together. Keys that are swapped have no such order. They are refused as
+// duplicates, as PostgreSQL does.
+func (e *Execution) vacantFirst(ctx context.Context, r catalog.Referrer, list []lostKey) ([]lostKey, error) {
+	if !slices.ContainsFunc(list, func(k lostKey) bool { return k.new != nil }) {
+		return list, nil
+	}
+	p, err := e.parentsOf(r.Table, r.Key)
+	if p == nil || err != nil {
+		return list, err
+	}
+	from, to := make(map[object.ID]int, len(list)), make([]object.ID, len(list))
+	for i, lost := range list {
+		if err := look(ctx, i); err != nil {
+			return nil, err
+		}
+		old, _, err := p.id(lost.old)
+		if err == nil && lost.new != nil && !slices.ContainsFunc(lost.new, func(v datum.Datum) bool { return v.IsNull() }) {
+			to[i], _, err = p.id(lost.new)
+		}
+		if err == nil {
+			err = e.held.Add(ctx, createdBytes+int64(len(old)+len(to[i])))
+		}
+		if err != nil {
+			return nil, err
+		}
+		from[old] = i
+	}
+	ordered, taken := make([]lostKey, 0, len(list)), make([]bool, len(list))
+	for first := range list {
+		start := len(ordered)
+		for i, more := first, true; more && !taken[i]; {
+			if err := look(ctx, len(ordered)); err != nil {
+				return nil, err
+			}
+			ordered, taken[i] = append(ordered, list[i]), true
+			if i, more = from[to[i]]; more && i == first && len(ordered)-start > 1 {
+				return nil, e.errSwapped(p, list[first].new)
+			}
+		}
+		slices.Reverse(ordered[start:])
+	}
+	return ordered, nil
+}
+
+func (e *Execution) errSwapped(p *parents, values []datum.Datum) error {
+	name := p.table.KeyName
+	if x, _ := p.table.UniqueKey(p.key.To); x != nil {
+		name = x.Name
+	}
+	failed := command.ConstraintError(pgerror.UniqueViolation, p.table, name, "duplicate key value violates unique constraint %q", name)
+	failed.Schema, failed.Detail = e.catalog().SchemaName(p.table.Schema), e.keyDetail(p.table, p.key.To, values)+" already exists."
+	return failed
+}
+
+// identical reports whether two values are equal and look the same, as 1.0 and 1.00 do not.
+func identical(a, b datum.Datum) bool {
+	var x, y [32]byte
+	return datum.Equal(a, b) && bytes.Equal(datum.AppendDatum(x[:0], a), datum.AppendDatum(y[:0], b))
 }
 
 func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
@@ -197,7 +264,7 @@ func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
 			for i, column := range k.To {
 				lost.new[i] = c.new[column]
 			}
-			if slices.EqualFunc(old, lost.new, datum.Equal) {
+			if slices.EqualFunc(old, lost.new, identical) {
 				continue
 			}
 		}
@@ -206,18 +273,12 @@ func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
 	return list
 }
 
-// maxCascade bounds how deep changes of rows lead to changes of others.
-const maxCascade = 500
-
 // followParent does what a foreign key says of the rows that refer to one key.
 func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey) error {
-	if e.depth >= maxCascade {
-		return pgerror.New("54001", "foreign keys lead to more than %d changes of rows, each of which leads to the next", maxCascade)
-	}
 	sub := e.step(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)
-	sub.depth++
+	sub.cascades = true
 	child, columns := r.Table, r.Key.Columns
 	if err := e.tx.reach(ctx, child); err != nil {
 		return err
@@ -251,7 +312,7 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		if lost.new == nil && r.Key.Sets != nil {
 			columns = r.Key.Sets
 		}
-		set, err := followed(r, action, parent, columns)
+		set, err := sub.followed(r, action, parent, columns)
 		if err == nil {
 			m.Program.Set, err = plan.WithGenerated(child, set)
 		}
@@ -265,14 +326,24 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		m.Program.Encoded = command.EncodeProgram(&m.Program.Program)
 		err = sub.modify(ctx, m)
 	}
-	if err != nil || action != catalog.SetDefault {
+	if err != nil {
 		return err
+	}
+	for _, rows := range sub.unchecked {
+		for _, c := range rows.changes {
+			if err := e.held.Add(ctx, operator.RowBytes(c.old)+operator.RowBytes(c.new)); err != nil {
+				return err
+			}
+		}
+	}
+	if e.unchecked = append(e.unchecked, sub.unchecked...); action != catalog.SetDefault {
+		return nil
 	}
 	return e.followParent(ctx, parent, r, catalog.NoAction, lost) // the default may be the key that is gone
 }
 
 // followed are the values that rows get in some columns of a foreign key whose parent is gone, or has another key.
-func followed(r catalog.Referrer, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
+func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
 	set := make([]command.Assignment, len(columns))
 	for i, c := range columns {
 		column := &r.Table.Columns[c]
@@ -282,11 +353,8 @@ func followed(r catalog.Referrer, action catalog.ReferentialAction, parent *cata
 		case action == catalog.Cascade:
 			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
-		case action == catalog.SetDefault && column.Default != nil:
-			set[i].Value, err = expr.Decode(column.Default.Expr)
-			if err == nil && expr.NeedsSession(set[i].Value) {
-				err = pgerror.NotSupported("ON DELETE SET DEFAULT of a default that depends on the session")
-			}
+		case action == catalog.SetDefault && (column.Default != nil || column.Serial):
+			set[i].Value, err = e.defaultOf(column)
 		default:
 			set[i].Value = expr.NewConst(datum.Null, column.Type)
 		}
@@ -295,6 +363,21 @@ func followed(r catalog.Referrer, action catalog.ReferentialAction, parent *cata
 		}
 	}
 	return set, nil
+}
+
+// defaultOf is the default of a column as partitions can compute it.
+func (e *Execution) defaultOf(c *catalog.Column) (expr.Expr, error) {
+	if !c.Serial {
+		x, err := expr.Decode(c.Default.Expr)
+		if err != nil || !expr.NeedsSession(x) {
+			return x, err
+		}
+		if expr.VolatilityOf(x) != expr.Volatile {
+			v, err := x.Eval(&e.env)
+			return expr.NewConst(v, c.Type), err
+		}
+	}
+	return nil, pgerror.NotSupported("SET DEFAULT by a foreign key of a default that the session computes for each row")
 }
 
 // refuseReferrers fails if there are rows that refer to a key which is no more. With NO ACTION another

@@ -177,7 +177,7 @@ func (l *loading) findParents(ctx context.Context) error {
 	for i := range changes {
 		changes[i].new = l.in.made[i].Values
 	}
-	err := sub.upholdKeys(ctx, l.c, changes)
+	err := sub.upholdKeys(ctx, uncheckedRows{l.c, changes})
 	if err == nil {
 		err = sub.tx.keep(ctx)
 	}

@@ -32,7 +32,7 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 
 func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
 	w := &writing{ranges: keyRanges{spans: objects.Spans}}
-	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && e.depth == 0 // a foreign key must reach all rows
+	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && !e.cascades // a foreign key must reach all rows
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := f.seen[id]; twice || f.e.depth == 0 && f.e.tx.print.Rewritten(f.e.tx.print.Object(id)) { // a foreign key must reach all rows
+	if _, twice := f.seen[id]; twice || !f.e.cascades && f.e.tx.print.Rewritten(f.e.tx.print.Object(id)) { // a foreign key must reach all rows
 		if f.m.Once {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")

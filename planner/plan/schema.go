@@ -58,7 +58,10 @@ type Truncate struct {
 
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
-	Spec catalog.Change
+	// Atomic says that the statement has to be a transaction: the rows may refuse what it builds, and it changes more than
+	// is taken back with that.
+	Atomic bool
+	Spec   catalog.Change
 	// Drop are views that go with a column, before, and comments that follow a new name.
 	Drop catalog.Drop
 	// Altered are tables that lose foreign keys before, as what these refer to goes.
