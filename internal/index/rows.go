@@ -50,7 +50,7 @@ func Covers(t *catalog.Table, x *catalog.Index, needed datum.Columns) bool {
 		if !needed.Has(c) || slices.Contains(x.Include, c) {
 			continue
 		}
-		if c >= len(t.Columns) || !exact(t.Columns[c].Type) || !slices.Contains(t.PrimaryKey, c) &&
+		if c >= len(t.Columns) || !Exact(t.Columns[c].Type) || !slices.Contains(t.PrimaryKey, c) &&
 			!slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == c }) {
 			return false
 		}
@@ -58,8 +58,8 @@ func Covers(t *catalog.Table, x *catalog.Index, needed datum.Columns) bool {
 	return true
 }
 
-// exact reports whether values of a type are in keys as they are.
-func exact(t datum.Type) bool {
+// Exact reports whether values of a type are in keys as they are.
+func Exact(t datum.Type) bool {
 	switch t.Kind() {
 	case datum.KindBool, datum.KindInt, datum.KindText, datum.KindBytes, datum.KindUUID, datum.KindEnum,
 		datum.KindDate, datum.KindTime, datum.KindTimestamp, datum.KindTimestampTZ:

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/internal/session"
@@ -163,7 +164,7 @@ func (m *modification) rekeys(a *assigner) (bool, error) {
 		if c, ok := s.Value.(*expr.Column); key < 0 || ok && c.Index == m.table.Base+s.Column {
 			continue
 		}
-		if m.from != nil || m.where == nil || !optimize.Remote(m.where) {
+		if m.from != nil || m.where == nil || !optimize.Remote(m.where) || !oneForm(a.table.Columns[s.Column].Type) {
 			return true, nil
 		}
 		if found == nil {
@@ -177,6 +178,12 @@ func (m *modification) rekeys(a *assigner) (bool, error) {
 		}
 	}
 	return plan.RegeneratesKey(a.table, a.plain())
+}
+
+// oneForm reports whether equal values of a type are the same, as 1.0 and 1.00 are not, or 'a' and 'A' of citext.
+func oneForm(t datum.Type) bool {
+	_, _, scaled := t.PrecisionScale()
+	return index.Exact(t) || t.Is(datum.Numeric) && scaled
 }
 
 // Named are the objects that the condition means, which is about the table alone.
@@ -479,7 +486,7 @@ func (a *assigner) inPlace(arbiter []int, excluded int) (bool, error) {
 			continue
 		}
 		c, ok := s.Value.(*expr.Column)
-		if !ok || c.Index != s.Column && (c.Index != excluded+s.Column || !slices.Contains(arbiter, s.Column)) {
+		if !ok || c.Index != s.Column && (c.Index != excluded+s.Column || !slices.Contains(arbiter, s.Column) || !oneForm(a.table.Columns[s.Column].Type)) {
 			return false, nil
 		}
 	}
