@@ -78,6 +78,7 @@ type Constraint struct {
 	// Text is the source of Expr, without the parentheses of CHECK.
 	Text       string
 	Columns    []Ident // of a table's PRIMARY KEY, UNIQUE, FOREIGN KEY
+	Include    []Ident // of a table's PRIMARY KEY and UNIQUE
 	Index      string  // of PRIMARY KEY and UNIQUE USING INDEX
 	Always     bool    // GENERATED ALWAYS AS IDENTITY
 	Sequence   SequenceOptions

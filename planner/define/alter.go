@@ -21,6 +21,17 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if t, err := b.Named(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
 		return b.alterSequenceAsTable(s)
 	}
+	if x, ok := s.Actions[0].(*ast.RenameTable); ok {
+		if _, err := b.Named(s.Table.Name); err != nil {
+			if _, _, err := b.indexOf(s.Table.Name, false); err == nil {
+				p, err := b.renameIndex(ctx, &ast.RenameIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To})
+				if err == nil {
+					p.Tag = alterTag(s)
+				}
+				return p, err
+			}
+		}
+	}
 	if x, ok := s.Actions[0].(*ast.SetOwner); ok && len(s.Actions) == 1 {
 		return b.tableOwner(s, x)
 	}
@@ -49,7 +60,25 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}
+	a.plan.Atomic = a.mayBeRefused() && slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Validate) > 0 && len(s.Actions) > 1
 	return p, nil
+}
+
+// mayBeRefused reports whether the statement builds a unique index or a foreign key that the rows may break. NULLs in a new
+// column break none.
+func (a *alterer) mayBeRefused() bool {
+	null := func(i int) bool { return i >= len(a.base.Columns) && a.table.Columns[i].Missing == nil }
+	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool {
+		return x.Unique && x.Entries == 0 && (x.NullsNotDistinct || !slices.ContainsFunc(x.Columns(), null))
+	}) || slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool {
+		return k.OID == 0 && k.Building && (k.MatchFull || !slices.ContainsFunc(k.Columns, null))
+	})
+}
+
+// outlastsBuild reports whether an action does what a build that fails does not take back.
+func outlastsBuild(action ast.AlterAction) bool {
+	x, ok := action.(*ast.AddConstraint)
+	return !ok || x.Constraint.Kind == ast.CheckConstraint || x.Constraint.NotValid || x.Constraint.Index != ""
 }
 
 // pass orders the actions of a statement as PostgreSQL does, whatever order they are written in: what is

@@ -75,6 +75,10 @@ func (a *alterer) renameConstraint(x *ast.RenameConstraint) error {
 	if hasConstraint(t, x.To.Name) {
 		return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", x.To.Name, t.Name)
 	}
+	keeps := func(i catalog.Index) bool { return i.Constraint && i.Name == x.From.Name }
+	if (t.KeyName == x.From.Name && !t.HiddenKey() || slices.ContainsFunc(t.Indexes, keeps)) && a.relationExists(x.To.Name) {
+		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", x.To.Name)
+	}
 	a.changed = true
 	a.renameComments(catalog.ConstraintPart, x.From.Name, x.To.Name)
 	if t.KeyName == x.From.Name && !t.HiddenKey() {
@@ -83,7 +87,7 @@ func (a *alterer) renameConstraint(x *ast.RenameConstraint) error {
 		return nil
 	}
 	for i := range t.Indexes {
-		if t.Indexes[i].Constraint && t.Indexes[i].Name == x.From.Name {
+		if keeps(t.Indexes[i]) {
 			t.Indexes[i].Name = x.To.Name
 			a.renameComments(catalog.IndexPart, x.From.Name, x.To.Name)
 		}

@@ -62,10 +62,15 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if domain != nil {
 		c.Domain = &catalog.ColumnDomain{OID: domain.OID}
 	}
-	if err := a.retypeKeys(i, stays); err != nil {
+	if err := a.rereadConditions(i); err != nil {
 		return err
 	}
-	return a.rereadConditions(i)
+	if c.Identity {
+		if err := a.alterIdentity(x, c, &ast.SequenceOptions{Type: &x.Type}); err != nil {
+			return err
+		}
+	}
+	return a.retypeKeys(i, stays)
 }
 
 // unsecured refuses to change the type of a column that a policy reads.
@@ -176,15 +181,23 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 			continue
 		}
 		x.Keys = slices.Clone(x.Keys)
+		anew := !stays
 		for k := range x.Keys {
-			if x.Keys[k].Column == i {
-				x.Keys[k].Type = t.Columns[i].Type
+			key := &x.Keys[k]
+			if key.Column == i {
+				key.Type = t.Columns[i].Type
+			} else if key.Value != nil {
+				value, err := expr.Decode(key.Value.Expr)
+				if err != nil {
+					return err
+				}
+				anew, key.Type = anew || !key.Type.Is(value.Type()), value.Type()
 			}
-		}
-		if !stays && x.Global() {
-			if err := keyable(t.Columns[i].Type); err != nil {
+			if err := keyable(key.Type); err != nil && x.Global() {
 				return err
 			}
+		}
+		if anew && x.Global() {
 			x.Entries, x.Building = 0, true
 		}
 	}

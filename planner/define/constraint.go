@@ -87,6 +87,9 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	if t.ID == 0 && con.Name != "" && d.relationExists(con.Name) {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists", con.Name)
 	}
+	if _, err := d.included(con.Include); err != nil { // rows are found by their key with all their columns
+		return err
+	}
 	d.keyed = true
 	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil {
 		d.uniques = append(d.uniques, pendingKey{con, columns})

@@ -118,7 +118,7 @@ func refers(key string, parent, child *catalog.Column) error {
 func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	found, err := d.binder.Lookup(*n)
 	switch {
-	case err != nil && n.Schema == "" && n.Name == d.table.Name, err == nil && found.Table != nil && found.Table.OID == d.table.OID:
+	case d.namesNew(n), err == nil && found.Table != nil && found.Table.OID == d.table.OID:
 		return d.table, nil
 	case err != nil:
 		return nil, bind.Unplaced(err)
@@ -128,8 +128,32 @@ func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	if found.Table.View != nil {
 		return nil, pgerror.New(pgerror.WrongObjectType, "referenced relation \"%s\" is not a table", n.Name)
 	}
+	if snap := d.binder.Config.Catalog; snap.Temporary(d.table) != snap.Temporary(found.Table) {
+		kind := map[bool]string{true: "temporary", false: "permanent"}[snap.Temporary(d.table)]
+		return nil, pgerror.New(pgerror.InvalidTableDefinition, "constraints on %s tables may reference only %s tables", kind, kind)
+	}
 	d.binder.Use(found.Table)
 	return found.Table, nil
+}
+
+// namesNew reports whether a name would find the table that is being made, if it were there.
+func (d *definer) namesNew(n *ast.TableName) bool {
+	if d.table.ID != 0 || n.Name != d.table.Name {
+		return false
+	}
+	if n.Schema != "" {
+		schema := d.binder.SchemaNamed(n.Schema)
+		return schema != nil && schema.ID == d.table.Schema
+	}
+	for _, schema := range d.binder.Path() {
+		if schema == d.table.Schema {
+			return true
+		}
+		if d.binder.relationExists(catalog.Name{Schema: schema, Name: n.Name}) {
+			return false
+		}
+	}
+	return false
 }
 
 // referenced are the columns that a foreign key refers to: those that it names, or the primary key. No

@@ -1,6 +1,9 @@
 package define
 
 import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -38,14 +41,22 @@ func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 	if len(x.Identity.Sequence.Values) == 0 {
 		return nil
 	}
+	return a.alterIdentity(x, c, &x.Identity.Sequence)
+}
+
+// alterIdentity applies options to the sequence of an identity column, as the statement has left it so far.
+func (a *alterer) alterIdentity(x *ast.AlterColumn, c *catalog.Column, o *ast.SequenceOptions) error {
 	old := a.binder.Config.Catalog.SequenceOf(c)
 	if old == nil {
 		return pgerror.NotSupported("changing the sequence of a column that the statement adds").At(x.Position())
 	}
-	next, changed := *old, *old.Sequence
-	next.Sequence = &changed
-	a.definitions = append(a.definitions, next)
-	return a.binder.applyOptions(&changed, &x.Identity.Sequence, false)
+	at := slices.IndexFunc(a.definitions, func(d catalog.Definition) bool { return d.OID == old.OID })
+	if at < 0 {
+		next, changed := *old, *old.Sequence
+		next.Sequence = &changed
+		at, a.definitions = len(a.definitions), append(a.definitions, next)
+	}
+	return a.binder.applyOptions(a.definitions[at].Sequence, o, false)
 }
 
 // alterSequenceAsTable binds an ALTER TABLE that names a sequence, as pg_dump writes it.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -88,31 +89,25 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 				return err
 			}
 		}
-		names[i] = "expr"
 		if k.Column >= 0 {
 			names[i] = a.table.Columns[k.Column].Name
-		} else if call, ok := s.Keys[i].Expr.(*ast.Call); ok {
-			names[i] = call.Name
+		} else {
+			names[i] = keyName(s.Keys[i].Expr)
 		}
 		x.Keys = append(x.Keys, k)
 	}
-	for _, name := range s.Include {
-		i := a.find(name.Name)
-		if i < 0 {
-			return pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", name.Name)
-		}
-		x.Include = append(x.Include, i)
+	var err error
+	if x.Include, err = a.included(s.Include); err != nil {
+		return err
 	}
 	if s.Where != nil {
-		var err error
 		if x.Where, err = a.rowExpression(s.Where, s.WhereText, true); err != nil {
 			return err
 		}
 	}
 	if x.Name == "" {
-		x.Name = a.indexName(names, "idx")
+		x.Name = a.indexName(a.nameParts(names, x.Include), "idx")
 	}
-	var err error
 	if x.Reads, err = readsOf(&x); err != nil {
 		return err
 	}
@@ -120,6 +115,41 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 		a.noteUnused(&x, "Data is kept for btree and hash indexes over columns, lower(), upper() and simple operators.")
 	}
 	return a.addIndex(x)
+}
+
+// keyName is what an expression adds to the name of its index.
+func keyName(e ast.Expr) string {
+	if name := (ast.SelectItem{Expr: e}).Name(); name != "?column?" {
+		return name
+	}
+	return "expr"
+}
+
+// nameParts are the names of an index's keys and included columns, with numbers behind those that come again.
+func (d *definer) nameParts(keys []string, include []int) (parts []string) {
+	for _, c := range include {
+		keys = append(keys, d.table.Columns[c].Name)
+	}
+	for _, name := range keys {
+		part := name
+		for n := 1; slices.Contains(parts, part); n++ {
+			part = name + strconv.Itoa(n)
+		}
+		parts = append(parts, part)
+	}
+	return parts
+}
+
+// included finds the columns of INCLUDE.
+func (d *definer) included(names []ast.Ident) (list []int, err error) {
+	for _, name := range names {
+		i := slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name })
+		if i < 0 {
+			return nil, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", name.Name)
+		}
+		list = append(list, i)
+	}
+	return list, nil
 }
 
 func (a *alterer) noteUnused(x *catalog.Index, why string) {
@@ -190,11 +220,23 @@ func (a *alterer) rowExpression(e ast.Expr, text string, condition bool) (*catal
 	if x, err = a.binder.fold(x); err != nil {
 		return nil, err
 	}
-	if repeatable(x) != nil {
+	if !immutable(x) {
 		return nil, pgerror.New("42P17", "functions in %s must be marked IMMUTABLE", what)
 	}
 	encoded, err := bind.Stored(x)
 	return &catalog.Condition{Text: strings.TrimSpace(text), Expr: encoded}, err
+}
+
+// immutable reports whether an expression has the same value in all sessions, and at all times. PostgreSQL counts
+// the texts of floats and of bytea among these.
+func immutable(x expr.Expr) bool {
+	x, err := expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Cast); ok && (c.Arg.Type().IsFloat() || c.Arg.Type().Is(datum.Bytea)) && expr.VolatilityOf(c.Arg) == expr.Immutable && !expr.NeedsSession(c.Arg) {
+			return expr.NewConst(datum.Null, c.Type()), nil
+		}
+		return e, nil
+	})
+	return err == nil && expr.VolatilityOf(x) == expr.Immutable && !expr.NeedsSession(x)
 }
 
 // indexName makes the name of an index as PostgreSQL does.
@@ -232,15 +274,22 @@ func (d *definer) addIndex(x catalog.Index) (err error) {
 // is none of its own.
 func (d *definer) unique(con *ast.Constraint, columns []int) error {
 	t := d.table
-	same := func(x catalog.Index) bool { return x.Constraint && slices.Equal(x.Columns(), columns) }
-	if t.ID == 0 && (!t.HiddenKey() && slices.Equal(t.PrimaryKey, columns) || slices.ContainsFunc(t.Indexes, same)) {
+	include, err := d.included(con.Include)
+	if err != nil {
+		return err
+	}
+	same := func(x catalog.Index) bool {
+		return slices.Equal(x.Include, include) && x.Deferrable == con.Deferrable && x.Deferred == con.Deferred && x.NullsNotDistinct == con.NullsNotDistinct
+	}
+	if t.ID == 0 && con.Kind == ast.UniqueConstraint && (!t.HiddenKey() && slices.Equal(t.PrimaryKey, columns) && same(catalog.Index{}) ||
+		slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return x.Constraint && slices.Equal(x.Columns(), columns) && same(x) })) {
 		return nil
 	}
-	if len(columns) > maxKeyColumns {
+	if len(columns)+len(include) > maxKeyColumns {
 		return pgerror.New(pgerror.TooManyColumns, "cannot use more than %d columns in an index", maxKeyColumns)
 	}
 	x := catalog.Index{Name: con.Name, Method: "btree", Unique: true, Constraint: true, Primary: con.Kind == ast.PrimaryKeyConstraint,
-		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct}
+		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct, Include: include}
 	names := make([]string, len(columns))
 	for i, c := range columns {
 		if err := keyable(t.Columns[c].Type); err != nil {
@@ -252,7 +301,7 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 	case x.Name == "" && x.Primary:
 		x.Name = d.indexName(nil, "pkey")
 	case x.Name == "":
-		x.Name = d.indexName(names, "key")
+		x.Name = d.indexName(d.nameParts(names, include), "key")
 	case hasConstraint(t, x.Name):
 		return pgerror.New(pgerror.DuplicateObject, "constraint %q for relation %q already exists", x.Name, t.Name)
 	case d.relationExists(x.Name):
@@ -261,12 +310,15 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 	return d.addIndex(x)
 }
 
-// dropIndex binds DROP INDEX. Indexes of several tables would take several changes of the schema.
+// dropIndex binds DROP INDEX.
 func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, error) {
-	var all *alterer
+	var all []*alterer
 	var notices []plan.Notice
 	for _, n := range s.Names {
 		a, x, err := b.indexOf(n, s.IfExists)
+		if _, missed := b.Named(n); a.table == nil && missed == nil {
+			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not an index", n.Name)
+		}
 		switch {
 		case err != nil:
 			return nil, err
@@ -276,24 +328,36 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 		case x == nil || x.Constraint:
 			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", n.Name, n.Name, b.Shown(a.base)).
 				WithHint("You can drop constraint %s on table %s instead.", n.Name, b.Shown(a.base))
-		case all == nil:
-			all = a
-		case all.base != a.base:
-			return nil, pgerror.NotSupported("DROP INDEX of indexes of several tables").At(n.Position())
 		}
-		i := slices.IndexFunc(all.table.Indexes, func(x catalog.Index) bool { return x.Name == n.Name })
+		if at := slices.IndexFunc(all, func(o *alterer) bool { return o.base == a.base }); at >= 0 {
+			a = all[at]
+		} else {
+			all = append(all, a)
+		}
+		i := slices.IndexFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Name == n.Name })
 		if i < 0 {
 			continue // named twice
 		}
-		if err := all.removeIndex(i, s.Cascade, "index "+n.Name); err != nil {
+		if err := a.removeIndex(i, s.Cascade, "index "+n.Name); err != nil {
 			return nil, err
 		}
 	}
-	if all == nil {
-		return &plan.Plan{Tag: "DROP INDEX", Root: &plan.AlterTable{None: true, Notices: notices}}, nil
+	out := &plan.AlterTable{None: true}
+	for i, a := range all {
+		if err := a.finish(ctx); err != nil {
+			return nil, err
+		}
+		switch {
+		case len(all) > 1 && len(a.plan.Altered) > 0: // they may be among the others
+			return nil, pgerror.NotSupported("dropping indexes of several tables and foreign keys that need them in one statement")
+		case i == 0:
+			out = a.plan
+		default:
+			out.Altered, notices = append(out.Altered, a.plan.Spec), append(notices, a.plan.Notices...)
+		}
 	}
-	all.plan.Notices = append(all.plan.Notices, notices...)
-	return &plan.Plan{Tag: "DROP INDEX", Root: all.plan}, all.finish(ctx)
+	out.Notices = append(out.Notices, notices...)
+	return &plan.Plan{Tag: "DROP INDEX", Root: out}, nil
 }
 
 // removeIndex takes an index from the table, with the foreign keys that need it, or is refused for them.
@@ -400,6 +464,9 @@ func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog
 	schemas := b.Path()
 	if n.Schema != "" {
 		schema := b.SchemaNamed(n.Schema)
+		if schema == nil && ifExists {
+			return &alterer{plan: &plan.AlterTable{None: true, Notices: []plan.Notice{skipping("schema %q does not exist", n.Schema)}}}, nil, nil
+		}
 		if schema == nil {
 			return &alterer{}, nil, bind.NoSchema(n.Schema)
 		}

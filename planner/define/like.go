@@ -107,6 +107,9 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 	for _, x := range from.Indexes {
 		if x.Constraint {
 			con := &ast.Constraint{Pos: l.Pos, Kind: ast.UniqueConstraint, Deferrable: x.Deferrable, Deferred: x.Deferred, NullsNotDistinct: x.NullsNotDistinct}
+			for _, c := range x.Include {
+				con.Include = append(con.Include, ast.Ident{Name: from.Columns[c].Name})
+			}
 			if !x.Primary {
 				d.uniques = append(d.uniques, pendingKey{con, moveAll(x.Columns())})
 				continue
@@ -141,7 +144,7 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 		if copied.Where, err = movedCondition(x.Where, to); err != nil {
 			return err
 		}
-		copied.Name = d.indexName(names, "idx")
+		copied.Name = d.indexName(d.nameParts(names, copied.Include), "idx")
 		if err := d.addIndex(copied); err != nil {
 			return err
 		}

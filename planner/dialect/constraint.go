@@ -134,8 +134,6 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 		}
 	}
 	switch {
-	case p.atWord("include"):
-		return p.unsupported(p.pos(), "INCLUDE")
 	case p.atWord("with") && p.peek(1).symbol("("):
 		p.i++
 		_, err := p.options() // storage parameters of an index, of which there are none
@@ -288,6 +286,11 @@ func (p *parser) keyColumns(c *ast.Constraint) error {
 	var err error
 	if c.Columns, err = p.colIDs(); err != nil {
 		return err
+	}
+	if p.word("include") {
+		if c.Include, err = p.colIDs(); err != nil {
+			return err
+		}
 	}
 	return p.indexClauses(c)
 }

@@ -60,7 +60,7 @@ func (p *parser) indexKey() (k ast.IndexKey, err error) {
 			k.Text = p.between(start + 1)
 			err = p.expectSymbol(")")
 		}
-	case p.peek(1).symbol("("):
+	case p.peek(1).symbol("("), p.peek(1).symbol("."):
 		k.Expr, err = p.basicExpr()
 		k.Text = p.between(start)
 	default:

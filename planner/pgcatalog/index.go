@@ -257,7 +257,11 @@ func (s *Source) relationDefinition(oid uint32) datum.Datum {
 				if x.NullsNotDistinct {
 					kind += " NULLS NOT DISTINCT"
 				}
-				return text(kind + " (" + columnNames(t, x.Columns()) + ")" + checked(x.Deferrable, x.Deferred))
+				kind += " (" + columnNames(t, x.Columns()) + ")"
+				if len(x.Include) > 0 {
+					kind += " INCLUDE (" + columnNames(t, x.Include) + ")"
+				}
+				return text(kind + checked(x.Deferrable, x.Deferred))
 			}
 		}
 		for _, k := range s.foreignKeys(t) {
