@@ -33,6 +33,7 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		return err
 	}
 	facts := e.facts.done()
+	e.constraintFacts(facts, x.Plan.Root)
 	if sizes, err := e.x.TableSizes(ctx); err == nil { // without them the plan shows guesses
 		facts.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
@@ -54,6 +55,46 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	}
 	e.rows = &operator.Kept{Rows: out}
 	return nil
+}
+
+// constraintFacts tells which constraints over several rows a write concerns, and whether they lead to other partitions.
+func (e *Execution) constraintFacts(f *plan.Facts, root plan.Root) {
+	c := e.constraintsOfRoot(root)
+	if c == nil {
+		return
+	}
+	for _, x := range c.indexes {
+		f.Apart = append(f.Apart, x.Name)
+	}
+	add := func(child *catalog.Table, k *catalog.ForeignKey) {
+		list := &f.Apart
+		if parent := e.catalog().TableByOID(k.Parent); parent != nil && inOneGroup(child, parent, k) {
+			list = &f.Together
+		}
+		if !slices.Contains(*list, k.Name) {
+			*list = append(*list, k.Name)
+		}
+	}
+	for _, k := range c.keys {
+		add(c.table, k)
+	}
+	for _, r := range c.referrers {
+		add(r.Table, r.Key)
+	}
+}
+
+// inOneGroup reports whether each row is in the group in which a foreign key finds its parent.
+func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
+	group := child.Placement.Group
+	if x, _ := parent.UniqueKey(k.To); x != nil || group.Columns == 0 || group != parent.Placement.Group {
+		return false
+	}
+	for i, column := range child.PrimaryKey[:group.Columns] {
+		if at := slices.Index(k.Columns, column); at < 0 || k.To[at] != parent.PrimaryKey[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // analyze executes the plan of an EXPLAIN ANALYZE.

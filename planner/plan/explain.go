@@ -22,6 +22,9 @@ type Facts struct {
 	Partitions []object.PartitionID
 	// Index are those of Partitions that have the entries of a global index by which objects are found.
 	Index []object.PartitionID
+	// Together and Apart name the foreign keys and global indexes that a write concerns: those that are upheld in the
+	// partition of each row, and those that may need any other.
+	Together, Apart []string
 	// Needed is the number of partitions that are asked together, as far as is known:
 	// less than Partitions where the statement had to look for objects.
 	Needed int

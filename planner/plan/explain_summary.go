@@ -37,6 +37,12 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 	if len(f.Index) > 0 {
 		say("Index Partitions", numbers(f.Index))
 	}
+	if len(f.Together) > 0 {
+		say("Upheld In The Row's Partition", f.Together)
+	}
+	if len(f.Apart) > 0 {
+		say("Upheld Across Partitions", f.Apart)
+	}
 	if len(f.Partitions) > 0 {
 		say("Partitions", numbers(f.Partitions))
 		say("Atomicity", p.atomicity(f))
@@ -94,7 +100,7 @@ func (p *Plan) types(say func(name string, value any)) {
 
 // atomicity says how what is done in several partitions is one step.
 func (p *Plan) atomicity(f *Facts) string {
-	if !p.severalSteps() || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
+	if !p.severalSteps() && len(f.Apart) == 0 || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
 		if f.Prefix {
 			return "one partition, the home of all rows"
 		}
