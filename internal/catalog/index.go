@@ -41,6 +41,8 @@ type Index struct {
 	Primary bool `json:"primary,omitempty"`
 	// Entries is where the entries of a global index are; 0 for others, and where it has none yet.
 	Entries object.TableID `json:"entries,omitempty"`
+	// Ordered says that a global index has local entries, too, by which ranges and orders are found.
+	Ordered bool `json:"ordered,omitempty"`
 	// Costly says that a local index has no entries, since they would take too long to compute; see index.MaxNodes.
 	Costly bool `json:"costly,omitempty"`
 	// Building says that rows which were there before the index may lack their entries.

@@ -48,11 +48,11 @@ type key struct {
 	fold func(byte) byte // nil: it is the expression itself
 }
 
-// New prepares an index; nil where it has no local entries: it is global; or its method
+// New prepares an index; nil where it has no local entries: it is global alone; or its method
 // is another one; or its keys are of types without an order, or cost more than is known before, or too much. It is part of what logs
 // mean, as all of the package is.
 func New(t *catalog.Table, x *catalog.Index) *Index {
-	if x.Global() || x.Costly || x.Method != "btree" && x.Method != "hash" {
+	if x.Global() && !x.Ordered || x.Costly || x.Method != "btree" && x.Method != "hash" {
 		return nil
 	}
 	n := &Index{OID: x.OID, Columns: datum.Columns{}, include: x.Include, keys: make([]key, len(x.Keys))}

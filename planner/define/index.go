@@ -166,6 +166,8 @@ func (a *alterer) limitIndexes() {
 		case n == nil:
 		case n.Nodes <= left:
 			left -= n.Nodes
+		case x.Global():
+			x.Ordered = false
 		default:
 			x.Costly = true
 			a.noteUnused(x, "The expressions and conditions of the table's indexes would take too long to compute for each row.")
@@ -260,7 +262,7 @@ func (d *definer) addIndex(x catalog.Index) (err error) {
 	if len(d.table.Indexes) >= maxIndexes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "a table can have %d indexes", maxIndexes)
 	}
-	x.Building = x.Global() && d.table.ID != 0
+	x.Building, x.Ordered = x.Global() && d.table.ID != 0, x.Unique
 	x.Reads, err = readsOf(&x)
 	at := len(d.table.Indexes)
 	if x.Primary && d.table.ID == 0 { // wherever the statement names it

@@ -14,14 +14,14 @@ import (
 )
 
 // buildLocal has all partitions build the local indexes that a schema change has added to a table, which is t now, and waits
-// for them. They are maintained from their first step on, and used where they are built. Those of a transaction
+// for them. They are maintained from their first step on, and used where they are built. Those of a transaction, and the local entries of unique ones,
 // are built behind it.
 func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) error {
 	own := make(map[object.OID]bool)
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		isNew := slices.ContainsFunc(wanted.Indexes, func(w catalog.Index) bool { return w.OID == 0 && w.Name == x.Name })
-		if isNew && index.New(t, x) != nil {
+		if isNew && !x.Global() && index.New(t, x) != nil {
 			own[x.OID] = true
 		}
 	}
