@@ -1,3 +1,4 @@
+SET client_min_messages = warning;
 CREATE SCHEMA defs;
 CREATE SCHEMA defs_other;
 SET search_path = defs;
