@@ -182,7 +182,8 @@ type uncheckedRows struct {
 // nobody's way.
 func (e *Execution) upholdKeys(ctx context.Context, level ...uncheckedRows) error {
 	defer func() { e.unchecked = nil }()
-	for changed := false; len(level) > 0; level, e.unchecked = e.unchecked, nil {
+	changed := false
+	for ; len(level) > 0; level, e.unchecked = e.unchecked, nil {
 		for _, refuses := range []bool{false, true} {
 			for _, rows := range level {
 				if err := e.followParents(ctx, rows, refuses); err != nil {
@@ -199,13 +200,22 @@ func (e *Execution) upholdKeys(ctx context.Context, level ...uncheckedRows) erro
 			}
 		}
 	}
+	if changed && e.tx.single {
+		return e.tx.checkDeferred(ctx, false)
+	}
 	return nil
+}
+
+// defersKey reports whether a foreign key is checked later. A statement that is a transaction by itself defers one only
+// while its cascades go on.
+func (e *Execution) defersKey(k *catalog.ForeignKey) bool {
+	return e.tx.defers(k.OID, k.Deferrable, k.Deferred) || e.tx.single && k.Deferred && len(e.unchecked) > 0
 }
 
 // upholdKey sees to it that rows have their parents, now or when the foreign key is due. changed says that foreign keys may
 // have changed the rows since.
 func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalog.ForeignKey, changed bool) error {
-	t, defers := rows.of.table, e.tx.defers(k.OID, k.Deferrable, k.Deferred)
+	t, defers := rows.of.table, e.defersKey(k)
 	if !defers {
 		if err := e.findParents(ctx, t, k, rows.changes); !changed || !withoutParent(err) {
 			return err

@@ -178,7 +178,7 @@ func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refus
 			var err error
 			switch {
 			case refuses != (action <= catalog.Restrict):
-			case action == catalog.NoAction && e.tx.defers(r.Key.OID, r.Key.Deferrable, r.Key.Deferred):
+			case action == catalog.NoAction && e.defersKey(r.Key):
 				err = e.deferKey(ctx, r.Table, r.Key, lost.old, true)
 			default:
 				err = e.followParent(ctx, rows.of.table, r, action, lost)

@@ -26,6 +26,16 @@ DELETE FROM diamond WHERE id = 1;
 DELETE FROM diamond WHERE id = 2;
 SELECT * FROM diamond_lines;
 
+-- One that is deferred waits for all cascades, also without BEGIN.
+ALTER TABLE diamond_lines DROP CONSTRAINT diamond_lines_of_fkey, DROP CONSTRAINT diamond_lines_o_fkey,
+	ADD FOREIGN KEY (of) REFERENCES diamond INITIALLY DEFERRED, ADD FOREIGN KEY (o) REFERENCES diamond_orders ON DELETE CASCADE;
+UPDATE diamond_lines SET of = 2;
+INSERT INTO diamond_lines VALUES (3, 2, NULL);
+DELETE FROM diamond;
+DELETE FROM diamond_lines WHERE id = 3;
+DELETE FROM diamond;
+SELECT * FROM diamond_lines;
+
 -- A list of any length.
 CREATE TABLE linked (id int PRIMARY KEY, up int REFERENCES linked ON DELETE CASCADE ON UPDATE CASCADE);
 CREATE INDEX ON linked (up);
