@@ -98,6 +98,66 @@ func TestNodePostgres(t *testing.T) {
 	script(t, exec.CommandContext(limited(t), "node", file))
 }
 
+// TestPostgresJS runs testdata/postgres_js.js.
+func TestPostgresJS(t *testing.T) {
+	file := nodeScript(t, "testdata/postgres_js.js", "postgres@3.4.7")
+	script(t, exec.CommandContext(limited(t), "node", file))
+}
+
+// TestJDBC runs testdata/debian/Jdbc.java.
+func TestJDBC(t *testing.T) {
+	const driver = "/usr/share/java/postgresql.jar"
+	if _, err := os.Stat(driver); err != nil {
+		t.Skip("the driver is not installed (Debian: libpostgresql-jdbc-java)")
+	}
+	if _, err := exec.LookPath("javac"); err != nil {
+		t.Skip("javac is not installed (Debian: default-jdk-headless)")
+	}
+	script(t, exec.CommandContext(limited(t), "java", "-cp", driver, "testdata/debian/Jdbc.java"))
+}
+
+// compile runs a compiler in a folder, which may take long.
+func compile(t *testing.T, dir, compiler string, args ...string) error {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, compiler, args...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w\n%s", compiler, args[0], err, out)
+	}
+	return nil
+}
+
+// TestGORM runs the module in testdata/gorm.
+func TestGORM(t *testing.T) {
+	if err := compile(t, "testdata/gorm", "go", "mod", "download"); err != nil {
+		t.Skip(err)
+	}
+	program := filepath.Join(t.TempDir(), "gorm")
+	if err := compile(t, "testdata/gorm", "go", "build", "-o", program); err != nil {
+		t.Fatal(err)
+	}
+	script(t, exec.CommandContext(limited(t), program))
+}
+
+// TestTokioPostgres runs the crate in testdata/tokio, with Debian's crates.
+func TestTokioPostgres(t *testing.T) {
+	const crates = "/usr/share/cargo/registry"
+	found, _ := filepath.Glob(crates + "/tokio-postgres-*")
+	if _, err := exec.LookPath("cargo"); err != nil || found == nil {
+		t.Skip("cargo or the driver is not installed (Debian: cargo librust-tokio-postgres-dev)")
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/tokio")); err != nil {
+		t.Fatal(err)
+	}
+	if err := compile(t, dir, "cargo", "build", "--offline", "--target-dir", "target",
+		"--config", `source.crates-io.replace-with="debian"`, "--config", `source.debian.directory="`+crates+`"`); err != nil {
+		t.Fatal(err)
+	}
+	script(t, exec.CommandContext(limited(t), filepath.Join(dir, "target/debug/tokio-script")))
+}
+
 // pythonWith is the python that has some modules, of which Debian has packages. Those are for the
 // system's python, which need not be the first in the PATH.
 func pythonWith(t *testing.T, modules, packages string) string {
