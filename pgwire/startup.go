@@ -324,7 +324,11 @@ func splitWords(s string) []string {
 
 // open makes the session and tells the client that it is ready.
 func (c *conn) open(start session.Startup) error {
-	start.Remote = c.net.RemoteAddr().String()
+	start.Remote, start.Local = c.net.RemoteAddr().String(), c.net.LocalAddr().String()
+	if secured, ok := c.net.(*tls.Conn); ok {
+		state := secured.ConnectionState()
+		start.TLS, start.Cipher = strings.Replace(tls.VersionName(state.Version), " ", "v", 1), tls.CipherSuiteName(state.CipherSuite)
+	}
 	start.PID = c.pid
 	start.Reserved = c.reserved
 	start.Client = c

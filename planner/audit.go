@@ -38,7 +38,7 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 		secret = ""
 	case *ast.CreateRowPolicy, *ast.AlterRowPolicy, *ast.DropRowPolicy, *ast.CreateTable, *ast.CreateView, *ast.CreateTableAs, *ast.DropTable, *ast.AlterTable, *ast.AlterPartition,
 		*ast.Comment, *ast.CreateExtension, *ast.DropExtension, *ast.CreateEnum, *ast.CreateDomain, *ast.AlterType, *ast.AlterDomain, *ast.DropType, *ast.CreateSequence, *ast.AlterSequence, *ast.DropSequence,
-		*ast.Truncate, *ast.CreateDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
+		*ast.Truncate, *ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.ReassignOwned, *ast.DropOwned:
 	default:
 		if message != "move" {
 			return

@@ -111,7 +111,7 @@ func changesWhole(tree ast.Statement) bool {
 	switch tree.(type) {
 	case *ast.CreatePolicy, *ast.AlterPolicy, *ast.DropPolicy, *ast.AlterPartition,
 		*ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole, *ast.Grant, *ast.AlterDefaults,
-		*ast.CreateDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
+		*ast.CreateDatabase, *ast.AlterDatabase, *ast.DropDatabase, *ast.CreateSchema, *ast.DropSchema, *ast.AlterSchema, *ast.Comment, *ast.AlterType, *ast.AlterDomain, *ast.AlterSequence, *ast.ReassignOwned, *ast.DropOwned:
 		return true
 	}
 	return false

@@ -105,6 +105,9 @@ func (s *Session) set(name, value string, local bool) error {
 	if err := known.Changeable(); err != nil {
 		return err
 	}
+	if key == settings.ReplicationRole && !s.actor().Superuser {
+		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", key)
+	}
 	kept, err := s.readSetting(known, value)
 	if err == nil && known.Identity {
 		err = s.mayBecome(key, value)
@@ -309,8 +312,10 @@ func (s *Session) refresh() {
 		LockTimeout: milliseconds("lock_timeout"),
 		MoveRate:    number("ssmr.move_rate"),
 		Hint:        get("ssmr.hint"),
-		Generated:   s.generated,
-		Builds:      s.builds,
+		// The value may also come from the client's start-up, or from ALTER ROLE, where nobody was asked.
+		NoTriggers: get(settings.ReplicationRole) == "replica" && s.catalog().Actor(s.authenticated().id).Superuser,
+		Generated:  s.generated,
+		Builds:     s.builds,
 		Notice: func(m plan.Notice) {
 			s.tell(severityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},

@@ -3,6 +3,7 @@ package planner
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -23,7 +24,7 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 		Session: pgcatalog.Session{
 			Actor: s.now.path.of, Path: s.now.path.schemas, Database: s.start.Database,
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
-			Usage: &s.backend.usage,
+			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage,
 		},
 	}
 	return s.now.path.source
@@ -79,6 +80,16 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	switch function {
 	case "pg_postmaster_start_time", "pg_conf_load_time":
 		return datum.NewTimestampTZ(datum.Micros(s.backend.started)), nil
+	case "inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port":
+		end := s.start.Local
+		if strings.HasPrefix(function, "inet_client") {
+			end = s.start.Remote
+		}
+		addr, port := pgcatalog.Address(end)
+		if strings.HasSuffix(function, "port") {
+			return port, nil
+		}
+		return addr, nil
 	case "pg_stat_statements_reset":
 		return s.resetUsage(args)
 	case "txid_current", "txid_current_if_assigned":

@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -245,6 +246,7 @@ func (n *Node) startPlanner(context.Context) error {
 		Settings: map[string]string{
 			"work_mem":                      fmt.Sprintf("%dkB", n.cfg.Limits.SortBytes>>10),
 			"default_transaction_isolation": n.cfg.Isolation,
+			"max_connections":               strconv.Itoa(n.cfg.Limits.Connections),
 		},
 	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: peers{n}})
 	if err == nil {

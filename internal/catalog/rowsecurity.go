@@ -40,6 +40,17 @@ type Condition struct {
 	// Names is set where a policy's condition has subqueries, which have no encoding: each statement
 	// binds the Text then, in which names mean what they meant when it was written.
 	Names []NamedTable `json:"names,omitempty"`
+	// Parts and Uses are the Text of such a one, cut as that of a View. Those of older versions have none.
+	Parts []string  `json:"parts,omitempty"`
+	Uses  []NameUse `json:"uses,omitempty"`
+}
+
+// Source is a condition with subqueries as the text of a view is kept.
+func (c *Condition) Source() *View {
+	if c.Parts == nil {
+		return &View{Text: []string{c.Text}}
+	}
+	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names}
 }
 
 // NamedTable is a table as a Condition names it. The first one of a condition is that of its rows.
@@ -49,6 +60,8 @@ type NamedTable struct {
 	// Columns are the names of its columns, by index, and Used the indexes of those that are read.
 	Columns []string `json:"columns"`
 	Used    []int    `json:"used,omitempty"`
+	// Keyed says that the query groups by the table's primary key, and takes other columns to follow from it.
+	Keyed bool `json:"keyed,omitempty"`
 }
 
 // Reads reports whether a condition with Names depends on a column of a table; on the table at all

@@ -32,6 +32,9 @@ type Table struct {
 	// Referrers are the tables that have, or had, foreign keys to this one, ascending. A table gets a new
 	// version with each, so that nobody changes its rows who does not know.
 	Referrers []object.OID `json:"referrers,omitempty"`
+	// TriggersDisabled says that writes of the table neither check foreign keys nor take their actions, which are
+	// triggers in PostgreSQL.
+	TriggersDisabled bool `json:"triggersDisabled,omitempty"`
 	// View is set where the table is a view.
 	View *View `json:"view,omitempty"`
 	// Security says who may see and write which of the rows.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -11,7 +12,8 @@ import (
 // View makes a table a view: it has no objects, and its rows are those of a query. A materialized one
 // has the rows as objects that the query had when it was filled last.
 type View struct {
-	// Text is the query as it was written, cut at the names of tables: behind Text[i] stands Uses[i].
+	// Text is the query as it was written, cut at the names of tables, of types of users and of functions of
+	// extensions: behind Text[i] stands Uses[i].
 	Text []string  `json:"text"`
 	Uses []NameUse `json:"uses,omitempty"`
 	// Names are the tables that the query reads, as they were called. The first one is the view itself.
@@ -32,10 +34,13 @@ type View struct {
 	Check   CheckOption `json:"check,omitempty"`
 }
 
-// NameUse is a place in a view's query that names a table.
+// NameUse is a place in a view's query that names a table, a type or a function.
 type NameUse struct {
 	Text string `json:"text"` // as it was written
 	Name int    `json:"name"` // which of View.Names it is
+	// Type is the number of the type that it names, and Function the bare name of the function; zero for a table.
+	Type     object.OID `json:"type,omitempty"`
+	Function string     `json:"function,omitempty"`
 	// Called is what the rest of the query calls the table by; empty where an alias follows.
 	Called string `json:"called,omitempty"`
 }
@@ -53,9 +58,30 @@ const (
 // String names the option as WITH (check_option = ..) does.
 func (c CheckOption) String() string { return [...]string{"none", "local", "cascaded"}[c%3] }
 
-// Query is the text of the view's query, in which names mean what they meant when it was written.
-func (v *View) Query() string {
-	return v.text(func(u NameUse) string { return u.Text })
+// Query is the text of the view's query, in which names mean what they meant when it was written: those of tables by
+// View.Names. quote writes a name.
+func (v *View) Query(s *Snapshot, quote func(string) string) string {
+	return v.text(func(u NameUse) string {
+		if d := u.typeIn(s); d != nil {
+			return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
+		}
+		return cmp.Or(u.Function, u.Text)
+	})
+}
+
+// typeIn is the type that the place names; nil if it names none.
+func (u NameUse) typeIn(s *Snapshot) *Definition {
+	if u.Type == 0 {
+		return nil
+	}
+	return s.Type(datum.Type{OID: uint32(u.Type), Mod: -1})
+}
+
+// Namer writes names as a session has to: with their schemas where it would not find them without.
+type Namer interface {
+	TableName(*Table) string
+	TypeName(*Definition) string
+	FunctionName(string) string
 }
 
 func (v *View) text(name func(NameUse) string) string {
@@ -69,16 +95,23 @@ func (v *View) text(name func(NameUse) string) string {
 	return b.String()
 }
 
-// Definition is the query with the names that tables have now. name writes a table's, with its schema if
-// that is needed, and quote that of a column.
-func (v *View) Definition(s *Snapshot, name func(*Table) string, quote func(string) string) string {
+// Definition is the query with the names that things have now. quote writes that of a column.
+func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) string {
 	return v.text(func(u NameUse) string {
+		switch d := u.typeIn(s); {
+		case d != nil:
+			return names.TypeName(d)
+		case u.Type != 0:
+			return u.Text
+		case u.Function != "":
+			return names.FunctionName(u.Function)
+		}
 		was := &v.Names[u.Name]
 		t := s.TableByOID(was.Table)
 		if t == nil {
 			return u.Text
 		}
-		text, renamed := name(t), false
+		text, renamed := names.TableName(t), false
 		columns := make([]string, 0, len(was.Columns))
 		for i, column := range was.Columns {
 			switch c := &t.Columns[i]; {

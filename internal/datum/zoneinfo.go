@@ -4,6 +4,8 @@ import (
 	"archive/zip"
 	_ "embed" // for the time zones
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -71,4 +73,14 @@ func databaseZone(name string) *time.Location {
 		return z.load()
 	}
 	return nil
+}
+
+// Zones are the time zones of the database, by name.
+func Zones() (list []*time.Location) {
+	for _, name := range slices.Sorted(maps.Keys(zones())) {
+		if !strings.HasPrefix(name, "posix/") {
+			list = append(list, databaseZone(name))
+		}
+	}
+	return list
 }

@@ -257,7 +257,7 @@ func (c *Call) format(p *printer) {
 	case c.Op != "" && len(c.Args) == 2:
 		p.open()
 		p.operand(c.Args[0], c)
-		p.put(" ", c.Op, " ")
+		p.put(" ", p.operator(c.Op, c.Fn), " ")
 		p.operand(c.Args[1], c)
 		p.close()
 	case c.Op != "" && len(c.Args) == 1:
@@ -274,10 +274,37 @@ func (c *Call) format(p *printer) {
 	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]):
 		p.put("nextval(", QuoteLiteral(textOf(nil, c.Args[0].(*Const).Value, datum.Text)), "::regclass)")
 	default:
-		p.put(QuoteIdent(c.Fn.Name), "(")
+		p.put(p.functionName(c.Fn.Name), "(")
 		p.list(c.Args, ", ")
 		p.put(")")
 	}
+}
+
+// ExtensionNames are names that also know in which schemas the functions and operators of extensions are.
+type ExtensionNames interface {
+	// FunctionName is how a call names a function: with its schema where it would not be found without.
+	FunctionName(name string) string
+	// OperatorName is the same for an operator of an extension.
+	OperatorName(extension, name string) string
+}
+
+func (p *printer) functionName(name string) string {
+	if names, ok := p.names.(ExtensionNames); ok {
+		return names.FunctionName(name)
+	}
+	return QuoteIdent(name)
+}
+
+// operator names the operator that a function is behind.
+func (p *printer) operator(name string, fn *Overload) string {
+	names, ok := p.names.(ExtensionNames)
+	switch {
+	case !ok || fn == nil:
+		return name
+	case fn.Args[0].IsCIText():
+		return names.OperatorName("citext", name)
+	}
+	return names.OperatorName(ExtensionOf(fn.Name), name)
 }
 
 func isConst(e Expr) bool {
@@ -391,7 +418,11 @@ func (e *In) format(p *printer) {
 	if p.definition { // PostgreSQL keeps it as a comparison with an array
 		p.open()
 		p.operand(e.Left, e)
-		p.put(map[bool]string{false: " = ANY (ARRAY[", true: " <> ALL (ARRAY["}[e.Not])
+		if e.Not {
+			p.put(" ", p.operator("<>", e.Eq), " ALL (ARRAY[")
+		} else {
+			p.put(" ", p.operator("=", e.Eq), " ANY (ARRAY[")
+		}
 		p.list(e.List, ", ")
 		p.put("])")
 		p.close()
@@ -411,7 +442,7 @@ func (e *AnyAll) format(p *printer) {
 	if e.All {
 		word = " ALL ("
 	}
-	p.put(" ", e.Op, word)
+	p.put(" ", p.operator(e.Op, e.Fn), word)
 	p.expr(e.Array)
 	p.put(")")
 	p.close()

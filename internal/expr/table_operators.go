@@ -160,6 +160,7 @@ const operatorTable = `
 / int8 int8 466
 / interval float8 1326
 / numeric numeric 1727
+<-> text text 90123
 << bit int4 1677
 << inet inet 927
 << int2 int4 1896

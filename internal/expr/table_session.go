@@ -28,6 +28,7 @@ func sessionFunctions() []fun {
 		{1574, "nextval", "text", "int8", "vh", sequence("nextval")},
 		{2026, "pg_backend_pid", "", "int4", "sh", withSession(backendPID)},
 		{3809, "pg_export_snapshot", "", "text", "vh", withSession(exportSnapshot)},
+		{3073, "pg_is_wal_replay_paused", "", "bool", "vh", withSession(notInRecovery)},
 		{3810, "pg_is_in_recovery", "", "bool", "vh", withSession(notInRecovery)},
 		{1665, "pg_get_serial_sequence", "text,text", "text", "sh", withSession(serialSequence)},
 		{2171, "pg_cancel_backend", "int4", "bool", "vh", signal(false)},

@@ -30,7 +30,10 @@ type Startup struct {
 	// of its "options" string), by lower-case name.
 	Options map[string]string
 	Remote  string // address of the client, for people
-	PID     uint32 // the process id that the client was told
+	Local   string // address that it has connected to
+	// TLS is the version by which the connection is encrypted, and Cipher its cipher suite; empty: it is not.
+	TLS, Cipher string
+	PID         uint32 // the process id that the client was told
 	// Reserved says that the node has no place for clients any more but those that it keeps for superusers.
 	Reserved bool
 	Client   Client

@@ -8,6 +8,13 @@ type CreateDatabase struct {
 	Owner *RoleName // nil: who executes it
 }
 
+// AlterDatabase is ALTER DATABASE <name> OWNER TO <role>.
+type AlterDatabase struct {
+	Pos
+	Name  Ident
+	Owner RoleName
+}
+
 // DropDatabase is DROP DATABASE [IF EXISTS] <name> [[WITH] (FORCE)].
 type DropDatabase struct {
 	Pos
@@ -18,3 +25,4 @@ type DropDatabase struct {
 
 func (*CreateDatabase) statement() {}
 func (*DropDatabase) statement()   {}
+func (*AlterDatabase) statement()  {}

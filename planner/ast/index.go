@@ -36,8 +36,8 @@ type DropIndex struct {
 	Cascade  bool
 }
 
-// RenameIndex is ALTER INDEX ... RENAME TO.
-type RenameIndex struct {
+// AlterIndex is ALTER INDEX ... RENAME TO, or with an empty To one that says how PostgreSQL stores the index.
+type AlterIndex struct {
 	Pos
 	IfExists bool
 	Name     TableName
@@ -46,4 +46,4 @@ type RenameIndex struct {
 
 func (*CreateIndex) statement() {}
 func (*DropIndex) statement()   {}
-func (*RenameIndex) statement() {}
+func (*AlterIndex) statement()  {}

@@ -126,7 +126,7 @@ type AlterTable struct {
 
 // AlterAction is one action of an ALTER TABLE: *AddColumn, *DropColumn,
 // *RenameColumn, *RenameTable, *AlterColumn, *AddConstraint, *DropConstraint,
-// *RenameConstraint, *AlterConstraint, *ValidateConstraint, *SetOptions, *SetStorage or *UnsupportedAction.
+// *RenameConstraint, *AlterConstraint, *ValidateConstraint, *SetOptions, *SetStorage, *SetTriggers or *UnsupportedAction.
 type AlterAction interface {
 	Node
 	alterAction()
@@ -232,11 +232,17 @@ type SetOptions struct {
 	Options []Option
 }
 
-// SetStorage is CLUSTER ON, SET WITHOUT CLUSTER, SET LOGGED, SET UNLOGGED or REPLICA IDENTITY: how PostgreSQL keeps
+// SetStorage is CLUSTER ON, SET WITHOUT CLUSTER, SET LOGGED, SET TABLESPACE, REPLICA IDENTITY and their like: how PostgreSQL keeps
 // the rows, and sends them to others.
 type SetStorage struct {
 	Pos
 	Index Ident // that it names; empty: none
+}
+
+// SetTriggers is ENABLE or DISABLE TRIGGER ALL. The only triggers are those by which PostgreSQL keeps foreign keys.
+type SetTriggers struct {
+	Pos
+	Disable bool
 }
 
 // UnsupportedAction is an action that PostgreSQL has and ssmr does not.
@@ -261,5 +267,6 @@ func (*RenameConstraint) alterAction()   {}
 func (*ValidateConstraint) alterAction() {}
 func (*AlterConstraint) alterAction()    {}
 func (*SetOptions) alterAction()         {}
+func (*SetTriggers) alterAction()        {}
 func (*SetStorage) alterAction()         {}
 func (*UnsupportedAction) alterAction()  {}

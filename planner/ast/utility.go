@@ -234,6 +234,12 @@ type Channel struct {
 	Payload string
 }
 
+// DropAbsent is DROP ... IF EXISTS of a kind of thing that ssmr does not have, so that it does not exist.
+type DropAbsent struct {
+	Pos
+	Kind string // "FUNCTION"
+}
+
 // Unsupported is a statement that PostgreSQL has and ssmr does not; it is to be
 // refused with 0A000 and its name.
 type Unsupported struct {
@@ -241,6 +247,7 @@ type Unsupported struct {
 	What string // "CREATE INDEX"
 }
 
+func (*DropAbsent) statement()     {}
 func (*Explain) statement()        {}
 func (*Set) statement()            {}
 func (*Show) statement()           {}

@@ -29,6 +29,9 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 		}
 		return nil, noFunction(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
 	}
+	if expr.ExtensionOf(e.Name) != "" {
+		b.naming.noteName(e, catalog.NameUse{Function: e.Name})
+	}
 	switch {
 	case e.Over != nil:
 		return b.overWindow(e, p)

@@ -40,6 +40,12 @@ func (b *Binder) hasFunction(e *ast.Call) bool {
 	return extension != "" && schema != nil && b.installed(extension, schema.ID)
 }
 
+// hasOperators reports whether an extension that has operators was created in a schema.
+func (b *Binder) hasOperators(name string) bool {
+	schema := b.SchemaNamed(name)
+	return schema != nil && (b.installed("citext", schema.ID) || b.installed("pg_trgm", schema.ID))
+}
+
 // statementsFunction is the relation that pg_stat_statements(showtext) returns; nil unless that is a constant.
 func statementsFunction(call *ast.Call) *plan.VirtualTable {
 	if len(call.Args) != 1 {

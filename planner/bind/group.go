@@ -249,6 +249,7 @@ func (r *regrouping) rewrite(x *expr.Expr) error {
 		switch {
 		case !ok || c.Index >= aggregateBase:
 		case r.keyed[r.sel.tableOf(c.Index)]:
+			r.binder.naming.noteKeyed(r.sel.tableOf(c.Index).Table)
 			i := r.sel.addGroup(c)
 			for n := range r.sel.sets {
 				r.sel.sets[n] = append(r.sel.sets[n], i)

@@ -11,21 +11,21 @@ import (
 )
 
 func (b *Binder) unary(e *ast.Unary, p *Clause) (expr.Expr, error) {
-	if err := operatorSchema(e.Op); err != nil {
+	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
 	return b.apply(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, nil, x[0]) })
 }
 
-func operatorSchema(o ast.Operator) error {
-	if o.Schema != "" && o.Schema != "pg_catalog" {
+func (b *Binder) operatorSchema(o ast.Operator) error {
+	if o.Schema != "" && o.Schema != "pg_catalog" && !b.hasOperators(o.Schema) {
 		return pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s.%s", o.Schema, o.Name).At(o.Position())
 	}
 	return nil
 }
 
 func (b *Binder) binary(e *ast.Binary, p *Clause) (expr.Expr, error) {
-	if err := operatorSchema(e.Op); err != nil {
+	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
 	l, lok := e.L.(*ast.Row)
@@ -228,7 +228,7 @@ func (b *Binder) inRows(e *ast.In, row *ast.Row, p *Clause) (expr.Expr, error) {
 }
 
 func (b *Binder) anyAll(e *ast.AnyAll, p *Clause) (expr.Expr, error) {
-	if err := operatorSchema(e.Op); err != nil {
+	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
 	if e.Query != nil {

@@ -161,7 +161,7 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 			return nil, pgerror.New(pgerror.UndefinedTable, "what a policy for relation \"%s\" reads does not exist any more", t.Name)
 		}
 	}
-	stmt, err := b.parse("SELECT (" + c.Text + "\n)")
+	stmt, err := b.parse("SELECT (" + c.Source().Query(b.Config.Catalog, expr.QuoteIdent) + "\n)")
 	if err != nil {
 		return nil, Unplaced(err)
 	}
@@ -274,5 +274,6 @@ func (b *Binder) RowCondition(t *catalog.Table, c *ast.Condition) (*catalog.Cond
 	expr.Columns(x, used)
 	n.tables[0].Used = slices.Sorted(maps.Keys(used))
 	out.Names = n.tables
-	return out, nil
+	out.Parts, out.Uses, err = n.cut(c.Text, c.Position()-1)
+	return out, err
 }

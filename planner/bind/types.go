@@ -61,6 +61,7 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, 
 	if catalog.TypeNumber(datum.Type{OID: uint32(d.OID)}) != 0 { // which never changes
 		b.definitions = append(b.definitions, d.Ref())
 	}
+	b.naming.noteName(n, catalog.NameUse{Type: d.OID})
 	if d.Domain != nil {
 		if len(n.Bounds) > 0 {
 			return datum.Type{}, nil, pgerror.NotSupported("an array of a domain").At(n.Position())

@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -88,7 +89,7 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 			return nil, nil, pgerror.New(pgerror.InternalError, "the time zone of view \"%s\" is not known here", t.Name)
 		}
 	}
-	stmt, err := b.parse(v.Query())
+	stmt, err := b.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
 	if err != nil {
 		return nil, nil, Unplaced(err)
 	}
@@ -150,7 +151,7 @@ func (b *Binder) role() object.RoleID {
 type edit struct {
 	at   int // characters from 1
 	use  catalog.NameUse
-	star string // what a star stands for; empty: the place names a table
+	star string // what a star stands for; empty: the place has a name
 }
 
 // noteUse notes a place that names a table.
@@ -163,6 +164,20 @@ func (n *naming) noteUse(e *ast.Table) {
 		u.Called = expr.QuoteIdent(e.Name.Name)
 	}
 	n.edits = append(n.edits, edit{at: e.Name.Position(), use: u})
+}
+
+// noteName notes a place that names a type of a user, or a function of an extension.
+func (n *naming) noteName(at ast.Node, u catalog.NameUse) {
+	if n != nil && n.noting {
+		n.edits = append(n.edits, edit{at: at.Position(), use: u})
+	}
+}
+
+// noteKeyed notes that the query needs a table to have its primary key.
+func (n *naming) noteKeyed(t *catalog.Table) {
+	for i := 1; n != nil && n.noting && i < len(n.tables); i++ {
+		n.tables[i].Keyed = n.tables[i].Keyed || n.tables[i].Table == t.OID
+	}
 }
 
 // noteStar notes what a star stands for.
@@ -216,8 +231,15 @@ func nameEnd(s []rune, at int, star bool) int {
 		case star && s[i] == '*':
 			return i + 1
 		case star, s[i] == '.', s[i] == '_', s[i] == '$', s[i] >= '0' && s[i] <= '9', s[i] >= 'a' && s[i] <= 'z', s[i] >= 'A' && s[i] <= 'Z', s[i] >= 0x80:
-		default:
-			return i
+		default: // blanks may stand around a dot
+			next := i
+			for next < len(s) && unicode.IsSpace(s[next]) {
+				next++
+			}
+			if next == i || next == len(s) || s[next] != '.' && s[i-1] != '.' {
+				return i
+			}
+			i = next - 1
 		}
 	}
 }

@@ -24,7 +24,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if x, ok := s.Actions[0].(*ast.RenameTable); ok {
 		if _, err := b.Named(s.Table.Name); err != nil {
 			if _, _, err := b.indexOf(s.Table.Name, false); err == nil {
-				p, err := b.renameIndex(ctx, &ast.RenameIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To})
+				p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To})
 				if err == nil {
 					p.Tag = alterTag(s)
 				}
@@ -36,6 +36,14 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		return b.tableOwner(s, x)
 	}
 	base, err := b.altered(s)
+	if x, ok := s.Actions[0].(*ast.RenameTable); ok && missing(err) && s.Kind.String() == "table" { // it may name an index
+		if p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To}); !missing(err) {
+			if err == nil {
+				p.Tag = alterTag(s)
+			}
+			return p, err
+		}
+	}
 	if err != nil {
 		if s.IfExists && missing(err) {
 			return &plan.Plan{Tag: alterTag(s), Root: &plan.AlterTable{None: true,
@@ -228,6 +236,8 @@ func (a *alterer) action(action ast.AlterAction) error {
 			return pgerror.New(pgerror.UndefinedObject, "index %q for table %q does not exist", x.Index.Name, a.table.Name)
 		}
 		return nil
+	case *ast.SetTriggers:
+		return a.setTriggers(x)
 	case *ast.UnsupportedAction:
 		return pgerror.NotSupported("%s", x.What).At(x.Position())
 	}
@@ -287,8 +297,8 @@ func (a *alterer) finish(ctx context.Context) error {
 }
 
 // Find finds a column by name.
-func (a *alterer) find(name string) int {
-	return slices.IndexFunc(a.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name })
+func (d *definer) find(name string) int {
+	return slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name })
 }
 
 // existing finds a column that an action is about.
@@ -309,6 +319,22 @@ func (a *alterer) renameTable(x *ast.RenameTable) error {
 	}
 	a.table.Name = x.To.Name
 	a.changed = true
+	return nil
+}
+
+// setTriggers turns the table's part in foreign keys off, or on. Only a superuser may break what others rely on.
+func (a *alterer) setTriggers(x *ast.SetTriggers) error {
+	snap := a.binder.Config.Catalog
+	if !snap.Actor(a.binder.Config.Role).Superuser {
+		if len(a.table.ForeignKeys)+len(snap.Referrers(a.base)) > 0 {
+			return pgerror.New(pgerror.InsufficientPrivilege, "permission denied: foreign keys of table %q are kept by system triggers", a.table.Name)
+		}
+		if x.Disable {
+			return nil // nor for keys that come later
+		}
+	}
+	a.changed = a.changed || a.table.TriggersDisabled != x.Disable
+	a.table.TriggersDisabled = x.Disable
 	return nil
 }
 

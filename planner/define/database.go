@@ -38,6 +38,23 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}, nil
 }
 
+// alterDatabase binds ALTER DATABASE ... OWNER TO.
+func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
+	oid, err := b.databaseNamed(s.Name.Name)
+	if err != nil {
+		return nil, err
+	}
+	b.NeedOwner(oid, catalog.DatabaseClass)
+	change, err := b.newOwner(oid, catalog.DatabaseClass, s.Owner)
+	if err != nil {
+		return nil, err
+	}
+	if self := b.Config.Catalog.Actor(b.Config.Role); len(change.Change.Set) > 0 && !self.Superuser && !self.CreateDB {
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to change owner of database")
+	}
+	return &plan.Plan{Tag: "ALTER DATABASE", Root: change}, nil
+}
+
 // dropDatabase binds DROP DATABASE, which drops all that is in it.
 func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	name := s.Name.Name

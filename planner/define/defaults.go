@@ -21,15 +21,19 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.InvalidGrant, "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
 		}
 	}
+	all, routines := class.All(), s.Grant.On == ast.OnRoutinesOfSchema
+	if routines {
+		all, what = privilege.Execute, "function"
+	}
 	var rights privilege.Set
 	if len(s.Grant.Privileges) == 0 {
-		rights = class.All()
+		rights = all
 	}
 	for _, p := range s.Grant.Privileges {
 		if p.Columns != nil {
 			return nil, pgerror.New(pgerror.InvalidGrant, "default privileges cannot be set for columns")
 		}
-		one, err := rightOf(&p, class.All(), what)
+		one, err := rightOf(&p, all, what)
 		if err != nil {
 			return nil, err
 		}
@@ -58,6 +62,9 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 			return nil, err
 		}
 		b.NeedMember(maker.ID)
+		if routines {
+			continue // nobody can make any
+		}
 		for _, schema := range schemas {
 			l, err := b.changeDefaults(maker, maker.DefaultsOf(class, schema), &s.Grant, to, rights)
 			if err != nil {

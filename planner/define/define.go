@@ -2,6 +2,7 @@ package define
 
 import (
 	"context"
+	"strings"
 
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -38,10 +39,15 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.createIndex(ctx, s)
 	case *ast.DropIndex:
 		return b.dropIndex(ctx, s)
-	case *ast.RenameIndex:
-		return b.renameIndex(ctx, s)
+	case *ast.AlterIndex:
+		return b.alterIndex(ctx, s)
 	case *ast.CreateDatabase:
 		return b.createDatabase(s)
+	case *ast.AlterDatabase:
+		return b.alterDatabase(s)
+	case *ast.DropAbsent:
+		notice := skipping("%s does not exist", strings.ToLower(s.Kind))
+		return &plan.Plan{Tag: "DROP " + s.Kind, Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 	case *ast.DropDatabase:
 		return b.dropDatabase(s)
 	case *ast.CreateSchema:

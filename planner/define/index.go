@@ -143,7 +143,7 @@ func (d *definer) nameParts(keys []string, include []int) (parts []string) {
 // included finds the columns of INCLUDE.
 func (d *definer) included(names []ast.Ident) (list []int, err error) {
 	for _, name := range names {
-		i := slices.IndexFunc(d.table.Columns, func(c catalog.Column) bool { return !c.Dropped && c.Name == name.Name })
+		i := d.find(name.Name)
 		if i < 0 {
 			return nil, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", name.Name)
 		}
@@ -437,14 +437,17 @@ func readsOf(x *catalog.Index) ([]int, error) {
 	return slices.Sorted(maps.Keys(used)), nil
 }
 
-// renameIndex binds ALTER INDEX ... RENAME TO.
-func (b *binder) renameIndex(ctx context.Context, s *ast.RenameIndex) (*plan.Plan, error) {
+// alterIndex binds ALTER INDEX.
+func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan, error) {
 	a, x, err := b.indexOf(s.Name, s.IfExists)
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.UndefinedObject {
 		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.Qualified(s.Name))
 	}
 	if err != nil || a.table == nil {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, err
+	}
+	if s.To.Name == "" {
+		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 	}
 	if b.relationExists(catalog.Name{Schema: a.table.Schema, Name: s.To.Name}) {
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.To.Name)

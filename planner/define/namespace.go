@@ -175,6 +175,7 @@ func (d *drop) dependents() (list []dependent) {
 	for _, ref := range d.spec.Tables {
 		list = d.viewsOf(d.Config.Catalog.Tables[ref.ID], list)
 	}
+	list = d.viewsOfTypes(list)
 	gone := slices.Clone(d.spec.Tables)
 	for _, x := range list {
 		gone = append(gone, refOf(x.table))

@@ -108,7 +108,7 @@ func definitionSize(t *catalog.Table) int {
 		size += conditionSize(p.Using) + conditionSize(p.Check)
 	}
 	if v := t.View; v != nil {
-		size += len(v.Query())
+		size += textSize(v.Text, v.Uses)
 		for _, n := range v.Names {
 			size += namesSize(&n)
 		}
@@ -123,7 +123,7 @@ func conditionSize(c *catalog.Condition) int {
 	if c == nil {
 		return 0
 	}
-	size := len(c.Text) + len(c.Expr)
+	size := len(c.Text) + textSize(c.Parts, c.Uses) + len(c.Expr)
 	for i := range c.Names {
 		size += namesSize(&c.Names[i])
 	}
@@ -147,4 +147,15 @@ func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
 			WithDetail("A definition can have %d bytes.", maxDefinition)
 	}
 	return x, err
+}
+
+// textSize is that of a text which is cut at names.
+func textSize(parts []string, uses []catalog.NameUse) (size int) {
+	for _, part := range parts {
+		size += len(part)
+	}
+	for _, u := range uses {
+		size += len(u.Text) + len(u.Function)
+	}
+	return size
 }

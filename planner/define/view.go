@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -321,12 +322,37 @@ func (a *alterer) setViewOptions(x *ast.SetOptions) error {
 // those that are dropped anyway. PostgreSQL lists them in this order.
 func (d *drop) viewsOf(t *catalog.Table, listed []dependent) []dependent {
 	for _, v := range d.Config.Catalog.ViewsOf(t.OID) {
-		gone := slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == v.ID }) ||
-			slices.ContainsFunc(listed, func(x dependent) bool { return x.table == v })
-		if !gone {
-			listed = append(listed, dependent{table: v, name: d.described(v), on: d.described(t)})
-			listed = d.viewsOf(v, listed)
+		listed = d.listView(v, d.described(t), listed)
+	}
+	return listed
+}
+
+// listView lists a view that depends on something, and the views that read it, unless it is dropped anyway.
+func (d *drop) listView(v *catalog.Table, on string, listed []dependent) []dependent {
+	if slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == v.ID }) ||
+		slices.ContainsFunc(listed, func(x dependent) bool { return x.table == v }) {
+		return listed
+	}
+	return d.viewsOf(v, append(listed, dependent{table: v, name: d.described(v), on: on}))
+}
+
+// viewsOfTypes lists the views that name types which are dropped, alone or with their schemas.
+func (d *drop) viewsOfTypes(listed []dependent) []dependent {
+	snap := d.Config.Catalog
+	goes := func(u catalog.NameUse) bool {
+		x := snap.Definitions[u.Type]
+		return x != nil && (slices.Contains(d.spec.Definitions, x.Ref()) || slices.ContainsFunc(d.spec.Schemas, func(s catalog.SchemaRef) bool { return s.ID == x.Schema }))
+	}
+	var views []*catalog.Table
+	for _, v := range snap.Tables {
+		if v.View != nil && slices.ContainsFunc(v.View.Uses, goes) {
+			views = append(views, v)
 		}
+	}
+	slices.SortFunc(views, func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
+	for _, v := range views {
+		u := v.View.Uses[slices.IndexFunc(v.View.Uses, goes)]
+		listed = d.listView(v, d.describedDefinition(snap.Definitions[u.Type]), listed)
 	}
 	return listed
 }

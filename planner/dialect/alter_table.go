@@ -181,8 +181,14 @@ func (p *parser) alterAction() (ast.AlterAction, error) {
 		name, err := p.colID()
 		return &ast.SetStorage{Pos: at(t), Index: name}, err
 	case p.words("set", "without", "cluster"), p.words("set", "logged"), p.words("set", "unlogged"),
+		p.words("set", "without", "oids"), p.words("enable", "trigger", "user"), p.words("disable", "trigger", "user"),
 		p.words("replica", "identity", "default"), p.words("replica", "identity", "full"), p.words("replica", "identity", "nothing"):
 		return &ast.SetStorage{Pos: at(t)}, nil
+	case t.word("set") && next.word("tablespace") && p.peek(2).text == defaultTablespace:
+		p.i += 3
+		return &ast.SetStorage{Pos: at(t)}, nil
+	case p.words("enable", "trigger", "all"), p.words("disable", "trigger", "all"):
+		return &ast.SetTriggers{Pos: at(t), Disable: t.word("disable")}, nil
 	case p.words("owner", "to"):
 		name, err := p.roleName()
 		return &ast.SetOwner{Pos: at(t), Owner: name}, err
@@ -274,6 +280,9 @@ func (p *parser) alterColumn() (ast.AlterAction, error) {
 	case p.words("set", "storage"), p.words("set", "compression"):
 		a.Change = ast.SetStored
 		_, err = p.label()
+	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("): // n_distinct
+		a.Change = ast.SetStored
+		_, _, err = p.setOrReset()
 	case p.word("type"), p.words("set", "data", "type"):
 		a.Change = ast.SetType
 		err = p.newType(a)

@@ -133,13 +133,14 @@ func (p *parser) indexClauses(c *ast.Constraint) error {
 			return err
 		}
 	}
-	switch {
-	case p.atWord("with") && p.peek(1).symbol("("):
+	if p.atWord("with") && p.peek(1).symbol("(") {
 		p.i++
-		_, err := p.options() // storage parameters of an index, of which there are none
-		return err
-	case p.atWords("using", "index"):
-		return p.unsupported(p.pos(), "USING INDEX")
+		if _, err := p.options(); err != nil { // storage parameters of an index, of which there are none
+			return err
+		}
+	}
+	if position := p.pos(); p.words("using", "index") && !p.wordAndName("tablespace", defaultTablespace) {
+		return p.unsupported(position, "USING INDEX")
 	}
 	return nil
 }

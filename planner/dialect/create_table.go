@@ -184,7 +184,7 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 				return err
 			}
 			c.Options = append(c.Options, options...)
-		case p.words("without", "oids"):
+		case p.words("without", "oids"), p.wordAndName("using", "heap"), p.wordAndName("tablespace", defaultTablespace):
 		case p.atWord("inherits"):
 			return p.unsupported(position, "INHERITS")
 		case p.atWord("partition"):
@@ -211,6 +211,18 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 	}
 }
 
+// defaultTablespace is the only one, which tools name in the scripts that they write.
+const defaultTablespace = "pg_default"
+
+// wordAndName passes a key word and a certain name, if both come next.
+func (p *parser) wordAndName(word, name string) bool {
+	if next := p.peek(1); !p.atWord(word) || !next.isLabel() || next.text != name {
+		return false
+	}
+	p.i += 2
+	return true
+}
+
 // columnDef reads the definition of a column.
 func (p *parser) columnDef() (ast.ColumnDef, error) {
 	name, err := p.colID()
@@ -232,6 +244,8 @@ func (p *parser) columnDef() (ast.ColumnDef, error) {
 				return def, p.errorf(collation.Pos, "multiple COLLATE clauses not allowed")
 			}
 			def.Collation = &collation
+			continue
+		case p.wordAndName("compression", "pglz"), p.wordAndName("compression", "lz4"), p.words("compression", "default"):
 			continue
 		case p.atAnyWord("compression", "storage", "options"):
 			return def, p.unsupported(p.pos(), "%s of a column", upper(p.tok().text))

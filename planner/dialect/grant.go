@@ -114,7 +114,9 @@ func (p *parser) alterDefaults() (ast.Statement, error) {
 		g.On = ast.OnSchema
 	case t.word("sequences"):
 		g.On = ast.OnSequence
-	case t.word("functions"), t.word("routines"), t.word("types"):
+	case t.word("functions"), t.word("routines"):
+		g.On = ast.OnRoutinesOfSchema
+	case t.word("types"):
 		return nil, p.unsupported(a.Pos, "ALTER DEFAULT PRIVILEGES ON %s", upper(t.text))
 	default:
 		return nil, p.syntaxErrorAt(t)

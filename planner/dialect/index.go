@@ -137,7 +137,7 @@ func (p *parser) indexTail(c *ast.CreateIndex) (err error) {
 			}
 		}
 	}
-	if p.atWord("tablespace") {
+	if !p.wordAndName("tablespace", defaultTablespace) && p.atWord("tablespace") {
 		return p.unsupported(p.pos(), "TABLESPACE")
 	}
 	if !p.word("where") {
@@ -159,20 +159,31 @@ func (p *parser) dropIndex() (ast.Statement, error) {
 	return d, err
 }
 
-// alterIndex reads ALTER INDEX ... RENAME TO; what else can be altered ssmr does not have.
+// alterIndex reads ALTER INDEX. All that ssmr alters is the name.
 func (p *parser) alterIndex() (ast.Statement, error) {
 	start := p.i
-	r := &ast.RenameIndex{Pos: p.pos()}
+	r := &ast.AlterIndex{Pos: p.pos()}
 	p.i += 2
 	r.IfExists = p.ifExists()
 	var err error
 	if r.Name, err = p.qualifiedName(); err != nil {
 		return nil, err
 	}
-	if !p.words("rename", "to") {
-		p.i = start
-		return p.otherObject("ALTER")
+	switch {
+	case p.words("rename", "to"):
+		r.To, err = p.colID()
+		return r, err
+	case p.atAnyWord("set", "reset") && p.peek(1).symbol("("):
+		_, options, err := p.setOrReset()
+		for _, o := range options {
+			if o.Name == "scope" {
+				return nil, p.unsupported(o.Pos, "changing the scope of an index")
+			}
+		}
+		return r, err
+	case p.word("set") && p.wordAndName("tablespace", defaultTablespace):
+		return r, nil
 	}
-	r.To, err = p.colID()
-	return r, err
+	p.i = start
+	return p.otherObject("ALTER")
 }

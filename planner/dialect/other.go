@@ -168,7 +168,12 @@ func (p *parser) otherObject(verb string) (ast.Statement, error) {
 			for _, w := range words {
 				u.What += " " + upper(w)
 			}
+			p.i += len(words)
+			absent := verb == "DROP" && words[0] != "partition" && p.ifExists() && p.tok().kind != kindEnd
 			p.i = len(p.toks) - 1
+			if absent {
+				return &ast.DropAbsent{Pos: u.Pos, Kind: u.What[len("DROP "):]}, nil
+			}
 			return u, nil
 		}
 	}

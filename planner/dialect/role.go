@@ -93,6 +93,10 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 	if a.Database = name.Name; p.atWord("reset") || p.atWord("set") && !p.peek(1).word("tablespace") {
 		return p.alterSettings(a)
 	}
+	if p.words("owner", "to") {
+		owner, err := p.roleName()
+		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Owner: owner}, err
+	}
 	p.i = start
 	return p.otherObject("ALTER")
 }

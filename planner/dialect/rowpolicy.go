@@ -63,12 +63,16 @@ func (p *parser) condition() (*ast.Condition, error) {
 	if err := p.expectSymbol("("); err != nil {
 		return nil, err
 	}
-	c, start := &ast.Condition{Pos: p.pos()}, p.i
+	c, start := &ast.Condition{}, p.i
 	var err error
 	if c.Expr, err = p.expr(); err != nil {
 		return nil, err
 	}
-	c.Text = p.between(start)
+	end := p.i
+	for p.toks[start].symbol("(") && int(p.toks[start].match) == p.i-1 { // each dump would add a pair
+		start, p.i = start+1, p.i-1
+	}
+	c.Pos, c.Text, p.i = at(&p.toks[start]), p.between(start), end
 	return c, p.expectSymbol(")")
 }
 

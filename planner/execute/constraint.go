@@ -71,12 +71,13 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 			c.indexes = append(c.indexes, x)
 		}
 	}
+	triggers := !t.TriggersDisabled && !e.settings.NoTriggers
 	for i := range t.ForeignKeys {
-		if k := &t.ForeignKeys[i]; kind != command.Delete && touches(k.Columns) {
+		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns) {
 			c.keys = append(c.keys, k)
 		}
 	}
-	if len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
+	if triggers && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
 		for _, r := range e.catalog().Referrers(t) {
 			if touches(r.Key.To) {
 				c.referrers = append(c.referrers, r)

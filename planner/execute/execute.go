@@ -177,6 +177,8 @@ type Settings struct {
 	MoveRate int64
 	// Hint is what placement policies are told.
 	Hint string
+	// NoTriggers says that writes neither check foreign keys nor take their actions (session_replication_role).
+	NoTriggers bool
 	// Input opens the rows that the client of COPY sends, each time from the first.
 	Input func() operator.Rows
 	// Planning is how long the plan took to make, for EXPLAIN ANALYZE.

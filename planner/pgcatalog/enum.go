@@ -34,7 +34,7 @@ func (s *Source) typeName(oid uint32) string {
 	if d == nil {
 		return ""
 	}
-	name := s.qualified(d.Schema, d.Name, s.typeVisible(d))
+	name := s.TypeName(d)
 	if t.IsArray() {
 		name += "[]"
 	}

@@ -4,7 +4,41 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 )
+
+// FunctionName implements catalog.Namer and expr.ExtensionNames.
+func (s *Source) FunctionName(name string) string {
+	if name == "gen_random_uuid" { // pg_catalog has it, too
+		return name
+	}
+	return s.extensionPrefix(expr.ExtensionOf(name)) + expr.QuoteIdent(name)
+}
+
+// OperatorName implements expr.ExtensionNames.
+func (s *Source) OperatorName(extension, name string) string {
+	if schema := s.extensionPrefix(extension); schema != "" {
+		return "OPERATOR(" + schema + name + ")"
+	}
+	return name
+}
+
+// extensionPrefix is the schema of an extension with a dot; empty where the session searches it. ssmr finds what
+// extensions have without, but PostgreSQL does not when it restores a dump.
+func (s *Source) extensionPrefix(extension string) string {
+	if extension != "" {
+		if d := s.Extension(extension); d != nil && !slices.Contains(s.Path, d.Schema) {
+			return expr.QuoteIdent(s.SchemaName(d.Schema)) + "."
+		}
+	}
+	return ""
+}
+
+// operatorClassExtensions are the extensions that operator classes belong to.
+var operatorClassExtensions = map[string]string{
+	"gin_trgm_ops": "pg_trgm", "gist_trgm_ops": "pg_trgm", "citext_ops": "citext", "citext_pattern_ops": "citext",
+}
 
 // pgExtension is pg_extension.
 func pgExtension(r *rows) {
@@ -18,6 +52,22 @@ func pgExtension(r *rows) {
 		r.set("extowner", integer(r.Entry(d.OID, d.Class).Owner))
 		r.set("extnamespace", integer(d.Schema))
 		r.set("extversion", text(x.Version))
+		if !r.pass() {
+			return
+		}
+	}
+}
+
+// pgAvailableExtensionVersions is pg_available_extension_versions.
+func pgAvailableExtensionVersions(r *rows) {
+	for _, x := range slices.Backward(catalog.Extensions()) {
+		r.set("name", text(x.Name))
+		r.set("version", text(x.Version))
+		r.set("installed", datum.NewBool(r.Extension(x.Name) != nil))
+		r.set("superuser", no)
+		r.set("trusted", yes)
+		r.set("relocatable", no)
+		r.set("comment", text(x.About))
 		if !r.pass() {
 			return
 		}

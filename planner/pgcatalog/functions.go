@@ -41,6 +41,8 @@ var catalogFunctions = map[string]catalogFunction{
 	}),
 	"col_description":          columnDescription,
 	"obj_description":          objDescription,
+	"oidvectortypes":           vectorTypes,
+	"pg_blocking_pids":         blockingPIDs,
 	"pg_char_to_encoding":      encodingNumber,
 	"pg_collation_is_visible":  isBuiltin("pg_collation"),
 	"pg_column_is_updatable":   isTable,
@@ -60,6 +62,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_indexdef":                    indexDefinition,
 	"pg_get_partition_constraintdef":     always(datum.Null),
 	"pg_get_partkeydef":                  always(datum.Null),
+	"pg_get_replica_identity_index":      always(datum.Null),
 	"pg_get_ruledef":                     always(datum.Null),
 	"pg_get_statisticsobjdef":            always(datum.Null),
 	"pg_get_statisticsobjdef_columns":    always(datum.Null),
@@ -74,6 +77,8 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_opclass_is_visible":              isBuiltin("pg_opclass"),
 	"pg_operator_is_visible":             isBuiltin("pg_operator"),
 	"pg_opfamily_is_visible":             isBuiltin("pg_opfamily"),
+	"pg_partition_root":                  always(datum.Null),
+	"pg_relation_filepath":               always(datum.Null),
 	"pg_relation_filenode":               func(_ *Source, a []datum.Datum) (datum.Datum, error) { return a[0], nil },
 	"pg_relation_is_updatable":           relationIsUpdatable,
 	"pg_relation_is_publishable":         isTable,
@@ -85,9 +90,20 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_ts_dict_is_visible":              always(datum.Null),
 	"pg_ts_parser_is_visible":            always(datum.Null),
 	"pg_ts_template_is_visible":          always(datum.Null),
+	"pg_trigger_depth":                   always(datum.NewInt(0)),
 	"pg_type_is_visible":                 typeIsVisible,
 	"row_security_active":                rowSecurityActive,
 	"shobj_description":                  sharedDescription,
+
+	// Nobody counts these.
+	"age":                         always(datum.NewInt(0)),
+	"mxid_age":                    always(datum.NewInt(0)),
+	"pg_stat_clear_snapshot":      always(text("")),
+	"pg_stat_get_blocks_fetched":  always(datum.Null),
+	"pg_stat_get_blocks_hit":      always(datum.Null),
+	"pg_stat_get_numscans":        always(datum.Null),
+	"pg_stat_get_tuples_fetched":  always(datum.Null),
+	"pg_stat_get_tuples_returned": always(datum.Null),
 
 	"pg_database_size":       func(s *Source, _ []datum.Datum) (datum.Datum, error) { return s.bytesOf(s.allTables()) },
 	"pg_tablespace_size":     func(s *Source, _ []datum.Datum) (datum.Datum, error) { return s.bytesOf(s.allTables()) },
@@ -318,6 +334,15 @@ func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		names = names[:at] + "VARIADIC " + names[at:]
 	}
 	return text(names), nil
+}
+
+// vectorTypes is oidvectortypes.
+func vectorTypes(s *Source, a []datum.Datum) (datum.Datum, error) {
+	var names []string
+	for _, t := range a[0].Array().Elems {
+		names = append(names, s.typeName(oidOf(t)))
+	}
+	return text(strings.Join(names, ", ")), nil
 }
 
 func functionResult(_ *Source, a []datum.Datum) (datum.Datum, error) {

@@ -134,7 +134,7 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 		return key
 	}
 	if k.Operators != "" && k.Operators != operatorClassName(operatorClass(method, "", k.Type)) {
-		key += " " + k.Operators
+		key += " " + s.extensionPrefix(operatorClassExtensions[k.Operators]) + k.Operators
 	}
 	if k.Descending {
 		key += " DESC"

@@ -268,6 +268,9 @@ func infoTableConstraints(r *rows) {
 		r.set("is_deferrable", yesOrNo(con.key != nil && con.key.Deferrable || con.index != nil && con.index.Deferrable))
 		r.set("initially_deferred", yesOrNo(con.key != nil && con.key.Deferred || con.index != nil && con.index.Deferred))
 		r.set("enforced", yesOrNo(true))
+		if con.kind == "UNIQUE" {
+			r.set("nulls_distinct", yesOrNo(!con.index.NullsNotDistinct))
+		}
 		if !r.pass() {
 			return
 		}
@@ -378,6 +381,18 @@ func infoCheckConstraints(r *rows) {
 			return
 		}
 	}
+	for _, d := range r.domains() {
+		for _, c := range d.Domain.Checks {
+			if c.Name == "" || r.Actor != nil && !r.Actor.Owns(r.Entry(d.OID, d.Class)) {
+				continue
+			}
+			r.inSchema("constraint", r.SchemaName(d.Schema), c.Name)
+			r.set("check_clause", text("("+r.definitionOf(c.Expr, false)+")"))
+			if !r.pass() {
+				return
+			}
+		}
+	}
 }
 
 // infoSchemata is information_schema.schemata: the schemas that the role has.
@@ -424,35 +439,4 @@ func infoSequences(r *rows) {
 func infoCatalogName(r *rows) {
 	r.set("catalog_name", text(r.Database))
 	r.pass()
-}
-
-// tableGrants is information_schema.table_privileges and role_table_grants: who was given what on tables.
-func tableGrants(r *rows) {
-	for _, c := range r.known(tableKind) {
-		if c.table == nil {
-			continue
-		}
-		for _, it := range r.entryOf(c).Privileges() {
-			if r.Actor != nil && !r.Actor.Superuser && it.Grantee != privilege.Public && !r.Actor.Has(it.Grantee) && !r.Actor.Has(it.Grantor) {
-				continue
-			}
-			for _, right := range it.Rights.Each() {
-				if right == privilege.Move {
-					continue // the standard knows none
-				}
-				r.set("grantor", text(r.roleName(it.Grantor)))
-				r.set("grantee", text("PUBLIC"))
-				if it.Grantee != privilege.Public {
-					r.set("grantee", text(r.roleName(it.Grantee)))
-				}
-				r.ofClass("table", c)
-				r.set("privilege_type", text(right.String()))
-				r.set("is_grantable", yesOrNo(it.Grantable&right != 0 || it.Grantee == r.ownerOf(c)))
-				r.set("with_hierarchy", yesOrNo(right == privilege.Select))
-				if !r.pass() {
-					return
-				}
-			}
-		}
-	}
 }

@@ -84,7 +84,8 @@ func infoEnabledRoles(r *rows) {
 	}
 }
 
-// infoApplicableRoles is information_schema.applicable_roles: the memberships of the session's roles.
+// infoApplicableRoles is information_schema.applicable_roles: the memberships of the session's roles; and
+// administrable_role_authorizations, those that they can give to others.
 func infoApplicableRoles(r *rows) {
 	for i := range r.Roles {
 		role := &r.Roles[i]
@@ -92,6 +93,9 @@ func infoApplicableRoles(r *rows) {
 			continue
 		}
 		for _, m := range role.MemberOf {
+			if !m.Admin && r.relation.Name == "administrable_role_authorizations" {
+				continue
+			}
 			r.set("grantee", text(role.Name))
 			r.set("role_name", text(r.roleName(m.Role)))
 			r.set("is_grantable", yesOrNo(m.Admin))

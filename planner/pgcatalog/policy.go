@@ -3,6 +3,7 @@ package pgcatalog
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/privilege"
 )
@@ -27,7 +28,7 @@ func pgPolicy(r *rows) {
 			r.set("polroles", datum.NewArray(datum.OID, roles))
 			for column, cond := range map[string]*catalog.Condition{"polqual": p.Using, "polwithcheck": p.Check} {
 				if cond != nil {
-					r.set(column, conditionOf(cond, func(x []byte) string { return nodeTree(x, "") }))
+					r.set(column, r.conditionOf(cond, func(x []byte) string { return nodeTree(x, "") }))
 				}
 			}
 			if !r.pass() {
@@ -53,7 +54,7 @@ func pgPolicies(r *rows) {
 			r.set("cmd", text(p.Command.String()))
 			for column, cond := range map[string]*catalog.Condition{"qual": p.Using, "with_check": p.Check} {
 				if cond != nil {
-					r.set(column, conditionOf(cond, func(x []byte) string { return r.definitionOf(x, false) }))
+					r.set(column, r.conditionOf(cond, func(x []byte) string { return r.definitionOf(x, false) }))
 				}
 			}
 			if !r.pass() {
@@ -63,10 +64,10 @@ func pgPolicies(r *rows) {
 	}
 }
 
-// conditionOf shows a condition as written where it has subqueries.
-func conditionOf(c *catalog.Condition, show func(encoded []byte) string) datum.Datum {
+// conditionOf shows a condition as written, with the names that things have now, where it has subqueries.
+func (s *Source) conditionOf(c *catalog.Condition, show func(encoded []byte) string) datum.Datum {
 	if c.Names != nil {
-		return text("(" + c.Text + ")")
+		return text("(" + c.Source().Definition(s.Snapshot, s, expr.QuoteIdent) + ")")
 	}
 	return text(show(c.Expr))
 }

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/advisory"
@@ -172,6 +173,7 @@ type Activity struct {
 	User        string
 	Database    string
 	Client      string // its address
+	TLS, Cipher string // empty: it is not encrypted
 	Application string
 	Began       int64
 	// State is "active", "idle", "idle in transaction" or "idle in transaction (aborted)".
@@ -191,18 +193,74 @@ type Building struct {
 	Rows, RowsDone int64  // Rows is about right; 0: it is not known
 }
 
+// sessions are those of all nodes, by their process ids.
+func (r *rows) sessions() (list []Activity) {
+	if r.Sessions != nil {
+		list, r.err = r.Sessions()
+	}
+	slices.SortFunc(list, func(a, b Activity) int { return int(a.PID - b.PID) })
+	return list
+}
+
+// Address is an end of a connection as an inet and a port; both are NULL where it is none of TCP.
+func Address(hostPort string) (addr, port datum.Datum) {
+	at, err := netip.ParseAddrPort(hostPort)
+	if err != nil {
+		return datum.Null, datum.Null
+	}
+	addr, _ = datum.ParseText(at.Addr().Unmap().WithZone("").String(), datum.Inet, nil)
+	return addr, integer(at.Port())
+}
+
+// pgStatSSL is pg_stat_ssl.
+func pgStatSSL(r *rows) {
+	for _, s := range r.sessions() {
+		r.set("pid", integer(s.PID))
+		if r.mayWatch(r.Role(s.User)) {
+			r.set("ssl", datum.NewBool(s.TLS != ""))
+			r.set("version", textOrNull(s.TLS))
+			r.set("cipher", textOrNull(s.Cipher))
+		}
+		if !r.pass() {
+			return
+		}
+	}
+}
+
+// pgStatGSSAPI is pg_stat_gssapi: no session uses it.
+func pgStatGSSAPI(r *rows) {
+	for _, s := range r.sessions() {
+		r.set("pid", integer(s.PID))
+		r.set("gss_authenticated", no)
+		r.set("encrypted", no)
+		if !r.pass() {
+			return
+		}
+	}
+}
+
+// pgTimezoneNames is pg_timezone_names.
+func pgTimezoneNames(r *rows) {
+	if r.Now == nil {
+		return
+	}
+	now := r.Now()
+	for _, zone := range datum.Zones() {
+		at := now.In(zone)
+		abbrev, offset := at.Zone()
+		r.set("name", text(zone.String()))
+		r.set("abbrev", text(abbrev))
+		r.set("utc_offset", datum.NewInterval(datum.IntervalValue{Micros: int64(offset) * 1e6}))
+		r.set("is_dst", datum.NewBool(at.IsDST()))
+		if !r.pass() {
+			return
+		}
+	}
+}
+
 // pgStatProgressCreateIndex is pg_stat_progress_create_index.
 func pgStatProgressCreateIndex(r *rows) {
-	if r.Sessions == nil {
-		return
-	}
-	sessions, err := r.Sessions()
-	if err != nil {
-		r.err = err
-		return
-	}
-	slices.SortFunc(sessions, func(a, b Activity) int { return int(a.PID - b.PID) })
-	for _, s := range sessions {
+	for _, s := range r.sessions() {
 		b := s.Building
 		if b == nil {
 			continue
@@ -233,16 +291,7 @@ func pgStatProgressCreateIndex(r *rows) {
 
 // pgStatActivity is pg_stat_activity. What others do is shown to those who may know it.
 func pgStatActivity(r *rows) {
-	if r.Sessions == nil {
-		return
-	}
-	sessions, err := r.Sessions()
-	if err != nil {
-		r.err = err
-		return
-	}
-	slices.SortFunc(sessions, func(a, b Activity) int { return int(a.PID - b.PID) })
-	for _, s := range sessions {
+	for _, s := range r.sessions() {
 		role := r.Role(s.User)
 		if d := r.DatabaseNamed(s.Database); d != nil {
 			r.set("datid", integer(d.OID))
@@ -257,6 +306,9 @@ func pgStatActivity(r *rows) {
 		}
 		r.set("application_name", text(s.Application))
 		if r.mayWatch(role) {
+			addr, port := Address(s.Client)
+			r.set("client_addr", addr)
+			r.set("client_port", port)
 			r.set("backend_start", micros(s.Began))
 			r.set("xact_start", micros(s.InTransaction))
 			r.set("query_start", micros(s.QueryBegan))
@@ -304,4 +356,25 @@ func pgLocks(r *rows) {
 			return
 		}
 	}
+}
+
+// blockingPIDs is pg_blocking_pids: who holds the locks of pg_locks that a session waits for.
+func blockingPIDs(s *Source, a []datum.Datum) (_ datum.Datum, err error) {
+	var locks []advisory.Entry
+	if s.Locks != nil {
+		locks, err = s.Locks()
+	}
+	var pids []datum.Datum
+	for _, wanted := range locks {
+		if wanted.Granted || int64(wanted.Session.PID) != a[0].Int() {
+			continue
+		}
+		for _, held := range locks {
+			shared := held.Lock.Mode == advisory.Shared && wanted.Lock.Mode == advisory.Shared
+			if held.Granted && held.Lock.Key == wanted.Lock.Key && held.Session.ID != wanted.Session.ID && !shared {
+				pids = append(pids, integer(held.Session.PID))
+			}
+		}
+	}
+	return datum.NewArray(datum.Int4, pids), err
 }

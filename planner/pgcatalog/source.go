@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -42,6 +43,8 @@ type Session struct {
 	// Sessions are those of all nodes, for pg_stat_activity, and Locks the advisory ones, for pg_locks.
 	Sessions func() ([]Activity, error)
 	Locks    func() ([]advisory.Entry, error)
+	// Now is the time that pg_timezone_names is about; nil: it is empty.
+	Now func() time.Time
 	// Usage is what the statements of this node have cost, for pg_stat_statements; nil: nobody counts.
 	Usage *usage.Table
 }

@@ -22,10 +22,17 @@ func (r *rows) views(kind byte) (list []*class) {
 // viewDefinition is the query of a view. Names have their schemas where the session would not find them
 // without.
 func (s *Source) viewDefinition(t *catalog.Table) string {
-	name := func(t *catalog.Table) string {
-		return s.qualified(t.Schema, t.Name, s.visible(s.class(uint32(t.OID))))
-	}
-	return " " + strings.TrimSpace(t.View.Definition(s.Snapshot, name, expr.QuoteIdent)) + ";"
+	return " " + strings.TrimSpace(t.View.Definition(s.Snapshot, s, expr.QuoteIdent)) + ";"
+}
+
+// TableName implements catalog.Namer.
+func (s *Source) TableName(t *catalog.Table) string {
+	return s.qualified(t.Schema, t.Name, s.visible(s.class(uint32(t.OID))))
+}
+
+// TypeName implements catalog.Namer.
+func (s *Source) TypeName(d *catalog.Definition) string {
+	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
 
 // getViewDefinition is pg_get_viewdef.
@@ -110,9 +117,21 @@ func pgRewrite(r *rows) {
 func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	rule := partOID(t, viewRule)
 	list := []dependency{{rewriteRelation, rule, classRelation, uint32(t.OID), 0, "i"}}
+	for _, u := range t.View.Uses {
+		if u.Type != 0 {
+			list = append(list, dependency{rewriteRelation, rule, typeRelation, uint32(u.Type), 0, "n"})
+		}
+	}
 	for _, n := range t.View.Names[1:] {
 		if len(n.Used) == 0 {
 			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(n.Table), 0, "n"})
+		}
+		if of := s.TableByOID(n.Table); n.Keyed && of != nil && of.DeclaredKey() != nil { // so a dump makes the view behind the key
+			key := partOID(of, keyConstraint)
+			if x := of.AddedKey(); x != nil {
+				key = constraintOID(x)
+			}
+			list = append(list, dependency{rewriteRelation, rule, constraintRelation, key, 0, "n"})
 		}
 		for _, c := range n.Used {
 			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(n.Table), c + 1, "n"})

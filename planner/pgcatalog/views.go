@@ -29,7 +29,7 @@ func pgTables(r *rows) {
 		}
 		r.set("hasindexes", datum.NewBool(c.table != nil && (!c.table.HiddenKey() || len(c.table.Indexes) > 0)))
 		r.set("hasrules", no)
-		r.set("hastriggers", no)
+		r.set("hastriggers", datum.NewBool(c.table != nil && len(c.table.ForeignKeys)+len(r.Referrers(c.table)) > 0))
 		r.set("rowsecurity", datum.NewBool(c.table != nil && c.table.Security.Enabled))
 		if !r.pass() {
 			return
@@ -91,8 +91,8 @@ func pgSequences(r *rows) {
 
 // statTables is pg_stat_user_tables and its kin: of what they count, ssmr knows how many rows a table has.
 func statTables(r *rows) {
-	for _, c := range r.tables() {
-		if !r.shows(c) {
+	for _, c := range r.classesOf("relid") {
+		if c.kind != tableKind && c.kind != matviewKind || !r.shows(c) {
 			continue
 		}
 		r.set("relid", integer(c.oid))
@@ -131,6 +131,21 @@ func statIndexes(r *rows) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("relname", text(c.table.Name))
 		r.set("indexrelname", text(c.name))
+		if !r.pass() {
+			return
+		}
+	}
+}
+
+// statSequences is pg_statio_all_sequences and its kin.
+func statSequences(r *rows) {
+	for _, c := range r.classesOf("relid") {
+		if c.kind != sequenceKind {
+			continue
+		}
+		r.set("relid", integer(c.oid))
+		r.set("schemaname", text(r.SchemaName(c.schema)))
+		r.set("relname", text(c.name))
 		if !r.pass() {
 			return
 		}

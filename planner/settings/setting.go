@@ -16,6 +16,9 @@ import (
 // NoRole is the value of the parameter role where nothing was set.
 const NoRole = "none"
 
+// ReplicationRole is the parameter that turns triggers off.
+const ReplicationRole = "session_replication_role"
+
 // kind says how a parameter's values are read.
 type kind uint8
 
@@ -79,6 +82,7 @@ var byKey = index([]Setting{
 	{Name: "default_transaction_deferrable", kind: boolSetting, Boot: "off", About: "Sets the default deferrable status of new transactions."},
 	{Name: "default_transaction_isolation", kind: enumSetting, Boot: "serializable", options: isolations, About: "Sets the transaction isolation level of each new transaction."},
 	{Name: "default_transaction_read_only", kind: boolSetting, Report: true, Boot: "off", About: "Sets the default read-only status of new transactions."},
+	{Name: "default_with_oids", kind: boolSetting, Boot: "off", only: "off", About: "Tables have no OIDs; old dumps say so."},
 	{Name: "enable_hashjoin", kind: boolSetting, Boot: "on", About: "Lets tables be joined by hash tables."},
 	{Name: "enable_mergejoin", kind: boolSetting, Boot: "on", About: "Lets tables be joined in the order of their keys."},
 	{Name: "enable_nestloop", kind: boolSetting, Boot: "on", About: "Lets the rows of a table be looked up for those of another."},
@@ -99,8 +103,10 @@ var byKey = index([]Setting{
 	{Name: "lc_time", Boot: "C", About: "Sets the locale for formatting date and time values."},
 	{Name: "lock_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, About: "Sets the maximum allowed duration of any wait for a lock."},
 	{Name: "maintenance_work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 1024, max: maxInt, About: "Sets the maximum memory to be used for maintenance operations."},
+	{Name: "max_connections", kind: intSetting, context: serverContext, Boot: "1000", min: 1, max: maxInt, About: "Shows how many clients a node serves at a time."},
 	{Name: "max_identifier_length", kind: intSetting, context: internalContext, Boot: "63", About: "Shows the maximum identifier length."},
 	{Name: "max_index_keys", kind: intSetting, context: internalContext, Boot: "32", About: "Shows the maximum number of index keys."},
+	{Name: "max_prepared_transactions", kind: intSetting, context: serverContext, Boot: "0", About: "Shows that PREPARE TRANSACTION is refused."},
 	{Name: "pg_stat_statements.max", kind: intSetting, context: internalContext, Boot: strconv.Itoa(usage.MaxStatements), About: "Shows how many statements a node counts."},
 	{Name: "plan_cache_mode", kind: enumSetting, Boot: "auto", options: []string{"auto", "force_generic_plan", "force_custom_plan"}, About: "Controls the planner's selection of custom or generic plan."},
 	{Name: "role", Identity: true, Boot: NoRole, About: "Sets the current role."},
@@ -110,6 +116,7 @@ var byKey = index([]Setting{
 	{Name: "server_version", context: internalContext, Report: true, Boot: ServerVersion, About: "Shows the server version."},
 	{Name: "server_version_num", kind: intSetting, context: internalContext, Boot: serverVersionNum, About: "Shows the server version as an integer."},
 	{Name: "session_authorization", Identity: true, Report: true, About: "Sets the session user name."},
+	{Name: ReplicationRole, kind: enumSetting, Boot: "origin", options: []string{"origin", "replica", "local"}, About: "With replica, a superuser's writes neither check foreign keys nor take their actions."},
 	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, About: "Shows the extensions that are at work from the start."},
 	{Name: "ssl", kind: boolSetting, context: serverContext, Boot: "off", About: "Enables SSL connections."},
 	{Name: catalog.ShareSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, About: "Share of the catalog's room that the role can have, in percent."},
@@ -128,6 +135,7 @@ var byKey = index([]Setting{
 	{Name: "transaction_timeout", kind: intSetting, Boot: "0", unit: "ms", only: "0", About: "Sets the maximum allowed duration of any transaction within a session (not a prepared transaction)."},
 	{Name: "transform_null_equals", kind: boolSetting, Boot: "off", only: "off", About: "Treats \"expr=NULL\" as \"expr IS NULL\"."},
 	{Name: "vacuum_freeze_min_age", kind: intSetting, Boot: "50000000", max: 1000000000, About: "Minimum age at which VACUUM should freeze a table row."},
+	{Name: "wal_level", kind: enumSetting, context: serverContext, Boot: "minimal", options: []string{"minimal", "replica", "logical"}, About: "Shows that no log can be streamed to clients."},
 	{Name: "work_mem", kind: intSetting, Boot: "65536", unit: "kB", min: 64, max: maxInt, About: "Sets the maximum memory to be used for sorts and groups."},
 	{Name: "xmloption", kind: enumSetting, Boot: "content", options: []string{"content", "document"}, About: "Sets whether XML data is to be considered as documents or content fragments."},
 })

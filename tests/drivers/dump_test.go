@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/harness"
 )
 
 // notDumped are the lines of a dump that differ each time.
@@ -18,7 +20,8 @@ func sorted(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// TestDump dumps a database and restores it into another one, whose dump is the same.
+// TestDump dumps a database and restores it into another one, whose dump is the same, and into PostgreSQL; from
+// there it comes back, with its database.
 func TestDump(t *testing.T) {
 	run := func(name string, args ...string) string {
 		t.Helper()
@@ -46,6 +49,20 @@ func TestDump(t *testing.T) {
 	if strings.Contains(want, "ssmr") || strings.Contains(want, "ON SCHEMA pg_catalog") {
 		t.Errorf("what every database has is in the dump:\n%s", want)
 	}
+	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.keyless, spelt CASCADE", "restored")
+	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
 	run("dropdb", "dumped")
 	run("dropdb", "restored")
+
+	if !harness.HavePostgres() {
+		t.Skip("no PostgreSQL server is installed to restore into (Debian: postgresql)")
+	}
+	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
+	run("pg_restore", "--exit-on-error", "--create", "-d", theirs+"/postgres", archive)
+	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")
+	run("pg_restore", "--exit-on-error", "--create", "-d", shared.user, archive)
+	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
+		t.Errorf("what has come back from PostgreSQL is\n%s", got)
+	}
+	run("dropdb", "dumped")
 }

@@ -26,3 +26,21 @@ INSERT INTO shop.letters VALUES (1, 'a@B.c');
 CREATE TABLE shop.keyless (a int, b int);
 ALTER TABLE shop.keyless ADD COLUMN c int;
 INSERT INTO shop.keyless VALUES (1, 2, 3);
+
+-- A dump is restored with an empty search path, so all that is in a schema has to be named by it.
+CREATE EXTENSION "uuid-ossp";
+CREATE EXTENSION pgcrypto SCHEMA shop;
+CREATE EXTENSION pg_trgm;
+CREATE DOMAIN positive AS int CHECK (VALUE > 0);
+CREATE TABLE tokens (
+    id uuid DEFAULT uuid_generate_v4(), other uuid DEFAULT gen_random_uuid(), word text CHECK (shop.digest(word, 'md5') <> ''),
+    owner int, UNIQUE (id) INCLUDE (word));
+CREATE TABLE spelt (a citext CHECK (a = 'X' AND a ~ 'x' AND a = ANY ('{X,Y}')), b text CHECK (b % 'word' AND b <-> 'word' < 1));
+INSERT INTO spelt VALUES ('x', 'words');
+CREATE INDEX ON tokens USING gin (word gin_trgm_ops);
+CREATE VIEW named AS SELECT uuid_nil() AS none, 'ok'::mood AS m, CAST('{sad}' AS mood[]) AS ms, 1::positive + 1 AS p, 'a'::citext AS c;
+CREATE POLICY of_happy ON tokens USING (owner IN (SELECT id FROM users WHERE mood = 'happy'::mood));
+
+-- These views need the primary key, which comes behind the rows.
+CREATE VIEW spent AS SELECT u.id, u.email, sum(o.total) FROM users u JOIN shop.orders o ON o.user_id = u.id GROUP BY u.id;
+CREATE MATERIALIZED VIEW counted AS SELECT id, email, count(*) FROM users GROUP BY id;

@@ -1,0 +1,130 @@
+package pgcatalog
+
+import (
+	"slices"
+	"strconv"
+)
+
+// infoColumnColumnUsage is information_schema.column_column_usage: what generated columns are computed from.
+func infoColumnColumnUsage(r *rows) {
+	for _, c := range r.known(tableKind) {
+		if c.table == nil || !r.owns(c) {
+			continue
+		}
+		for _, generated := range c.table.Columns {
+			if generated.Dropped || generated.Generated == nil {
+				continue
+			}
+			for _, i := range columnsIn(generated.Generated.Expr) {
+				r.ofClass("table", c)
+				r.set("column_name", text(c.table.Columns[i].Name))
+				r.set("dependent_column", text(generated.Name))
+				if !r.pass() {
+					return
+				}
+			}
+		}
+	}
+}
+
+// infoColumnDomainUsage is information_schema.column_domain_usage.
+func infoColumnDomainUsage(r *rows) {
+	for _, c := range r.known(tableKind, viewKind) {
+		for _, a := range r.columnsOf(c) {
+			d := r.Definitions[a.domain]
+			if a.dropped || d == nil {
+				continue
+			}
+			r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
+			r.ofClass("table", c)
+			r.set("column_name", text(a.name))
+			if !r.pass() {
+				return
+			}
+		}
+	}
+}
+
+// infoDomainUdtUsage is information_schema.domain_udt_usage: the types below domains.
+func infoDomainUdtUsage(r *rows) {
+	for _, d := range r.domains() {
+		schema, name := r.udtName(d.Domain.Base)
+		r.inSchema("udt", schema, name)
+		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
+		if !r.pass() {
+			return
+		}
+	}
+}
+
+// infoViewColumnUsage is information_schema.view_column_usage: of tables that the role has.
+func infoViewColumnUsage(r *rows) {
+	for _, c := range r.known(viewKind) {
+		if c.table == nil {
+			continue
+		}
+		for _, n := range c.table.View.Names[1:] {
+			table := r.class(uint32(n.Table))
+			if table == nil || !r.owns(table) {
+				continue
+			}
+			for _, a := range r.columnsOf(table) {
+				if !slices.Contains(n.Used, a.number-1) {
+					continue
+				}
+				r.ofClass("view", c)
+				r.ofClass("table", table)
+				r.set("column_name", text(a.name))
+				if !r.pass() {
+					return
+				}
+			}
+		}
+	}
+}
+
+// infoDataTypePrivileges is information_schema.data_type_privileges: the columns and domains whose types the role may know.
+func infoDataTypePrivileges(r *rows) {
+	pass := func(schema, name, kind string, number int) bool {
+		r.inSchema("object", schema, name)
+		r.set("object_type", text(kind))
+		r.set("dtd_identifier", text(strconv.Itoa(number)))
+		return r.pass()
+	}
+	for _, c := range r.known(tableKind, viewKind) {
+		for _, a := range r.columnsOf(c) {
+			if !a.dropped && !pass(r.SchemaName(c.schema), c.name, "TABLE", a.number) {
+				return
+			}
+		}
+	}
+	for _, d := range r.domains() {
+		if !pass(r.SchemaName(d.Schema), d.Name, "DOMAIN", 1) {
+			return
+		}
+	}
+}
+
+// infoCharacterSets is information_schema.character_sets.
+func infoCharacterSets(r *rows) {
+	r.set("character_set_name", text("UTF8"))
+	r.set("character_repertoire", text("UCS"))
+	r.set("form_of_use", text("UTF8"))
+	r.inSchema("default_collate", "pg_catalog", "C")
+	r.pass()
+}
+
+// infoCollations is information_schema.collations and collation_character_set_applicability.
+func infoCollations(r *rows) {
+	for _, row := range builtins("pg_collation").rows {
+		r.inSchema("collation", "pg_catalog", row[1].Text())
+		if r.relation.Name == "collations" {
+			r.set("pad_attribute", text("NO PAD"))
+		} else {
+			r.set("character_set_name", text("UTF8"))
+		}
+		if !r.pass() {
+			return
+		}
+	}
+}
