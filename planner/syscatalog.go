@@ -5,8 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/deparse"
+	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/status"
@@ -24,10 +29,22 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 		Session: pgcatalog.Session{
 			Actor: s.now.path.of, Path: s.now.path.schemas, Database: s.start.Database,
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
+			Deparse: s.deparse, HidesPlacement: func() bool { shown, _ := s.value("ssmr.show_placement"); return shown == "off" },
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage,
 		},
 	}
 	return s.now.path.source
+}
+
+// deparse is deparse.View, within the statement's memory.
+func (s *Session) deparse(view *catalog.Table) (string, bool) {
+	held := memory.Hold{Account: s.start.Memory}
+	defer held.Release()
+	take, source := func(bytes int64) error { return held.Add(s.ctx, bytes) }, s.catalogSource()
+	return deparse.View(s.ctx, view, bind.Config{
+		Catalog: source.Snapshot, Format: s.now.format, Database: s.start.Database, Role: s.role(), Path: s.now.path.schemas,
+		Temporary: s.temporary.schema, Parse: dialect.Parse, Reserve: take, Grow: take, Turns: s.backend.cfg.Turns,
+	}, source)
 }
 
 // listCursors are the session's cursors, by name.

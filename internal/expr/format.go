@@ -33,6 +33,32 @@ func Definition(e Expr, pretty bool, names datum.Names) string {
 	return p.b.String()
 }
 
+// Argument is a pretty Definition that also has the casts around it which nobody wrote.
+func Argument(e Expr, names datum.Names) string {
+	p := &printer{definition: true, pretty: true, names: names}
+	p.expr(e)
+	return p.b.String()
+}
+
+// Verbatim says what a ready text is, and so where it needs parentheses. It stands as the name of a column's relation; no real one has such a name.
+type Verbatim string
+
+// The kinds of ready texts.
+const (
+	VerbatimColumn Verbatim = verbatim + "column" // nowhere
+	VerbatimCall   Verbatim = verbatim + "call"   // before subscripts
+	VerbatimQuery  Verbatim = verbatim + "query"  // as an operand, too
+
+	verbatim = "\x00"
+)
+
+// NewVerbatim makes a column that is written as a text says.
+func NewVerbatim(index int, t datum.Type, text string, kind Verbatim) Expr {
+	e := NewColumn(index, t, text)
+	e.Of = string(kind)
+	return e
+}
+
 // written is an expression without the casts that nobody wrote, to the type of the column that it is for.
 func written(e Expr) Expr {
 	for {
@@ -107,6 +133,8 @@ func standsAlone(e, in Expr) bool {
 		return or
 	case *IsNull, *BoolTest, *IsDistinct, *Between, *RowCompare:
 		return logic(in)
+	case *Column:
+		return Verbatim(e.Of) != VerbatimQuery || logic(in)
 	case *In, *AnyAll:
 		return false
 	case *Call:
@@ -230,6 +258,10 @@ func (p *printer) sqlType(t datum.Type) string {
 }
 
 func (e *Column) format(p *printer) {
+	if strings.HasPrefix(e.Of, verbatim) {
+		p.put(e.Name)
+		return
+	}
 	if e.Name == "" {
 		p.put("#", strconv.Itoa(e.Index))
 		return
@@ -419,12 +451,19 @@ func (e *In) format(p *printer) {
 		p.open()
 		p.operand(e.Left, e)
 		if e.Not {
-			p.put(" ", p.operator("<>", e.Eq), " ALL (ARRAY[")
+			p.put(" ", p.operator("<>", e.Eq), " ALL (")
 		} else {
-			p.put(" ", p.operator("=", e.Eq), " ANY (ARRAY[")
+			p.put(" ", p.operator("=", e.Eq), " ANY (")
 		}
-		p.list(e.List, ", ")
-		p.put("])")
+		if list := e.varchars(); list != nil {
+			p.open()
+			p.expr(&ArrayExpr{Elems: list})
+			p.close()
+			p.put("::text[]")
+		} else {
+			p.expr(&ArrayExpr{Elems: e.List})
+		}
+		p.put(")")
 		p.close()
 		return
 	}
@@ -433,6 +472,21 @@ func (e *In) format(p *printer) {
 	p.put(" ", when(e.Not, "NOT "), "IN (")
 	p.list(e.List, ", ")
 	p.put("))")
+}
+
+// varchars are the literals that a varchar is compared with, of that type as PostgreSQL reads them; nil for any other list.
+func (e *In) varchars() (list []Expr) {
+	if base(written(e.Left).Type()) != datum.Varchar {
+		return nil
+	}
+	for _, x := range e.List {
+		c, ok := x.(*Const)
+		if !ok || c.Typ != datum.Text {
+			return nil
+		}
+		list = append(list, NewConst(c.Value, datum.Varchar))
+	}
+	return list
 }
 
 func (e *AnyAll) format(p *printer) {
@@ -457,10 +511,17 @@ func (e *ArrayExpr) format(p *printer) {
 	}
 }
 
+// subscripted writes an array that subscripts follow.
+func (p *printer) subscripted(e Expr) {
+	c, bare := e.(*Column)
+	bare = bare && p.definition && Verbatim(c.Of) != VerbatimCall && Verbatim(c.Of) != VerbatimQuery
+	p.put(when(!bare, "("))
+	p.expr(e)
+	p.put(when(!bare, ")"))
+}
+
 func (e *Subscript) format(p *printer) {
-	p.put("(")
-	p.expr(e.Array)
-	p.put(")")
+	p.subscripted(e.Array)
 	for _, i := range e.Indexes {
 		p.put("[")
 		p.expr(i)
@@ -469,9 +530,7 @@ func (e *Subscript) format(p *printer) {
 }
 
 func (e *Slice) format(p *printer) {
-	p.put("(")
-	p.expr(e.Array)
-	p.put(")")
+	p.subscripted(e.Array)
 	for i, x := range e.Bounds {
 		p.put([...]string{"[", ":"}[i%2])
 		if x != nil {

@@ -210,6 +210,7 @@ type Binder struct {
 	// unrecursive is the part of a query that is being bound, where a recursive one cannot refer to itself; "": none.
 	unrecursive string
 	queries     []planned
+	meanings    *Meanings // nil: nobody wants them
 	// optimizer plans the queries when all types are known. Its programs are those of the
 	// plan, which are encoded last.
 	optimizer optimize.Planner

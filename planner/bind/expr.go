@@ -45,9 +45,11 @@ func (b *Binder) Expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 		return nil, err
 	}
 	b.depth++
-	x, err := b.expr(e, p)
-	b.depth--
-	return x, err
+	defer func() { b.depth-- }()
+	if b.meanings != nil {
+		return b.meanings.expr(e, p)
+	}
+	return b.expr(e, p)
 }
 
 // maxNesting bounds how deep expressions are nested together with those of the views and the queries of WITH that they read.

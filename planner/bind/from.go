@@ -73,6 +73,7 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 		return nil, err
 	}
 	added := f.scope.relations[len(f.scope.relations)-1]
+	b.meanings.noteItem(e, added)
 	return rows, b.growBy(len(added.columns) * columnBytes)
 }
 
@@ -149,11 +150,12 @@ func (b *Binder) fromTable(f *source, e *ast.Table) (logical.Relation, error) {
 	}
 	b.Use(t.Table)
 	b.naming.noteUse(e)
+	b.meanings.noteTable(e, t.Table)
 	if t.Table.IsView() {
 		return b.fromView(f, t.Table, e)
 	}
 	b.Need(t.Table.OID, privilege.Select)
-	if v := t.Table.View; v != nil && !v.Populated && (b.naming == nil || !b.naming.noting) {
+	if v := t.Table.View; v != nil && !v.Populated && (b.naming == nil || !b.naming.noting) && b.meanings == nil {
 		return nil, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "materialized view \"%s\" has not been populated", t.Table.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}

@@ -64,6 +64,7 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 			return nil, err
 		}
 		f.scope.relations = slices.Insert(f.scope.relations, first, u.merged)
+		b.meanings.noteMerged(e, u.merged)
 	}
 	if e.Alias == "" {
 		return out, nil

@@ -63,6 +63,7 @@ func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Sc
 		}
 		found, r, e := b.column(in, ref)
 		if e == nil {
+			b.meanings.noteColumn(ref, r, found, 0)
 			return found, in, nil
 		}
 		if r != nil || pgerror.As(e) == nil { // it is there, and cannot be meant

@@ -102,6 +102,7 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	}
 	sel := &selection{}
 	sel.aggregates.binder = b
+	b.meanings.noteSelection(s, sel)
 	var err error
 	switch {
 	case s.Op != ast.NoSetOp:
@@ -273,6 +274,7 @@ func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]item, error) {
 			if err != nil {
 				return nil, err
 			}
+			b.meanings.noteColumn(ref, r, c, len(out))
 			out = append(out, item{x: x, name: c.name, table: c.table, attr: c.attr, at: ref})
 			from = append(from, r)
 		}

@@ -43,6 +43,10 @@ type Session struct {
 	// Sessions are those of all nodes, for pg_stat_activity, and Locks the advisory ones, for pg_locks.
 	Sessions func() ([]Activity, error)
 	Locks    func() ([]advisory.Entry, error)
+	// Deparse writes the query of a view as PostgreSQL does for people, if it can; nil: nobody can.
+	Deparse func(view *catalog.Table) (query string, ok bool)
+	// HidesPlacement reports whether tables are to be shown without the options that PostgreSQL does not know; nil: no.
+	HidesPlacement func() bool
 	// Now is the time that pg_timezone_names is about; nil: it is empty.
 	Now func() time.Time
 	// Usage is what the statements of this node have cost, for pg_stat_statements; nil: nobody counts.

@@ -35,7 +35,7 @@ func (s *Source) TypeName(d *catalog.Definition) string {
 	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
 
-// getViewDefinition is pg_get_viewdef.
+// getViewDefinition is pg_get_viewdef. What is not to be pretty, as for a dump, is as it was written.
 func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	c := s.class(oidOf(a[0]))
 	if a[0].Kind() == datum.KindText {
@@ -47,6 +47,11 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	}
 	if c == nil || c.table == nil || c.table.View == nil {
 		return datum.Null, nil
+	}
+	if pretty := len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()); pretty && s.Deparse != nil {
+		if query, ok := s.Deparse(c.table); ok {
+			return text(query + ";"), nil
+		}
 	}
 	return text(s.viewDefinition(c.table)), nil
 }

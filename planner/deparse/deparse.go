@@ -1,0 +1,358 @@
+package deparse
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
+)
+
+// Names writes names as a session has to.
+type Names interface {
+	catalog.Namer
+	datum.Names
+}
+
+// View returns the query of a view, without a semicolon; false where it has something that cannot be written here, or ctx has ended.
+func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) (string, bool) {
+	var columns []string
+	for i := range view.Columns {
+		if !view.Columns[i].Hidden {
+			columns = append(columns, view.Columns[i].Name)
+		}
+	}
+	meant, err := bind.ViewMeanings(ctx, view, c)
+	if err != nil {
+		return "", false
+	}
+	text, err := write(meant, columns, names)
+	if err != nil {
+		return "", false
+	}
+	read, err := bind.QueryMeanings(ctx, text, c)
+	if err != nil {
+		return "", false
+	}
+	_, want := meant.Output(meant.Query)
+	_, got := read.Output(read.Query)
+	again, err := write(read, columns, names)
+	return text, err == nil && withoutTextCasts.Replace(again) == withoutTextCasts.Replace(text) && slices.Equal(got, want)
+}
+
+// withoutTextCasts drops the casts that change their places when a list of varchars is read again, in PostgreSQL too.
+var withoutTextCasts = strings.NewReplacer("::character varying", "", "::text[]", "", "::text", "")
+
+// lineBreak stands for a new line while a text is put together: blanks before it are dropped in the end. No literal has it.
+const lineBreak = "\x00"
+
+var lineBreaks = regexp.MustCompile(" *" + lineBreak)
+
+func write(m *bind.Meanings, columns []string, names Names) (string, error) {
+	w := &writer{m: m, names: names, aliases: map[ast.TableExpr]string{}}
+	text := w.query(m.Query, columns)
+	return lineBreaks.ReplaceAllString(text, "\n"), w.err
+}
+
+var errUnknown = errors.New("deparse: the query has something that is not written here")
+
+// maxBytes bounds the texts that are put together: those of inner parts are copied for each outer one.
+const maxBytes = 8 << 20
+
+// writer writes one query. After an error its texts mean nothing.
+type writer struct {
+	m              *bind.Meanings
+	names          Names
+	indent         int
+	aliases        map[ast.TableExpr]string // what the items of FROM are called
+	taken          []string                 // aliases of the query at hand, and of those around it
+	unnamed        *ast.Select              // the query within an expression at hand, or behind a UNION: nobody sees the names of its columns
+	columns, parts int                      // counts of the names of columns that were written, and of all parts of expressions
+	bytes          int
+	err            error
+}
+
+func (w *writer) fail(err error) string {
+	if w.err == nil {
+		w.err = err
+	}
+	return ""
+}
+
+// counted returns a text, unless all together have become too long.
+func (w *writer) counted(text string) string {
+	if w.bytes += len(text); w.bytes > maxBytes {
+		return w.fail(errUnknown)
+	}
+	return text
+}
+
+// Indentations: of a query, and of an item of a list or a branch. From deepIndent on lines move to the right more slowly, and come around.
+const (
+	queryIndent = 8
+	itemIndent  = 4
+	deepIndent  = 40
+)
+
+// line begins a line, more to the right than the indentation at hand.
+func (w *writer) line(more int) string {
+	n := max(w.indent, 0)
+	if n >= deepIndent {
+		n = (deepIndent + (n-deepIndent)/itemIndent) % deepIndent
+	}
+	return lineBreak + strings.Repeat(" ", n+more)
+}
+
+// clause begins a line of the query at hand with a text.
+func (w *writer) clause(more int, text string) string {
+	w.indent -= queryIndent
+	defer func() { w.indent += queryIndent }()
+	return w.line(more) + text
+}
+
+// list puts the items of a select list or of FROM on a line each.
+func (w *writer) list(items []string) string {
+	for i := 1; i < len(items); i++ {
+		if !strings.HasPrefix(items[i], lineBreak) {
+			items[i] = w.clause(itemIndent, items[i])
+		}
+	}
+	return strings.Join(items, ",")
+}
+
+// each writes the elements of a list, with commas.
+func each[T any](list []T, write func(T) string) string {
+	texts := make([]string, len(list))
+	for i, x := range list {
+		texts[i] = write(x)
+	}
+	return strings.Join(texts, ", ")
+}
+
+func when(holds bool, text string) string {
+	if holds {
+		return text
+	}
+	return ""
+}
+
+// query writes a query whose columns have some names; nil: their own.
+func (w *writer) query(s *ast.Select, columns []string) string {
+	defer func(indent int, taken []string) { w.indent, w.taken = indent, taken }(w.indent, slices.Clip(w.taken))
+	names, types := w.m.Output(s)
+	if w.err != nil || len(s.Locking) > 0 || columns != nil && len(columns) != len(names) {
+		return w.fail(errUnknown)
+	}
+	for _, e := range s.From {
+		w.name(e)
+	}
+	text, out := w.with(s.With), &output{names: names}
+	switch {
+	case s.Op != ast.NoSetOp:
+		text += w.combined(s, columns)
+	case s.Values != nil:
+		w.indent += queryIndent
+		text += " VALUES " + each(s.Values, func(row []ast.Expr) string {
+			texts := make([]string, len(row))
+			for i := range min(len(row), len(types)) {
+				texts[i] = w.converted(row[i], types[i])
+			}
+			return "(" + strings.Join(texts, ",") + ")"
+		})
+	default:
+		w.indent += queryIndent
+		if columns == nil {
+			columns = names
+		}
+		text += w.plain(s, out, columns, types)
+	}
+	if len(s.OrderBy) > 0 {
+		text += w.clause(1, " ORDER BY ") + w.order(s.OrderBy, out)
+	}
+	if s.Offset != nil {
+		text += w.clause(0, " OFFSET ") + w.value(s.Offset)
+	}
+	switch {
+	case s.WithTies:
+		text += w.clause(0, " FETCH FIRST ") + "(" + w.value(s.Limit) + ") ROWS WITH TIES"
+	case s.Limit != nil:
+		text += w.clause(0, " LIMIT ") + w.value(s.Limit)
+	}
+	return w.counted(text)
+}
+
+func (w *writer) with(with *ast.With) string {
+	if with == nil {
+		return ""
+	}
+	w.indent += queryIndent
+	text := " WITH " + when(with.Recursive, "RECURSIVE ") + each(with.Tables, func(t ast.CTE) string {
+		s, ok := t.Query.(*ast.Select)
+		if !ok || t.Search != nil || t.Cycle != nil {
+			return w.fail(errUnknown)
+		}
+		return expr.QuoteIdent(t.Name) + when(t.Columns != nil, "("+each(t.Columns, quoted)+")") + " AS " +
+			[...]string{"", "MATERIALIZED ", "NOT MATERIALIZED "}[t.Materialized] + "(" + w.line(0) + w.query(s, nil) + w.line(0) + ")"
+	})
+	w.indent -= queryIndent
+	return text + w.line(0)
+}
+
+func quoted(name ast.Ident) string { return expr.QuoteIdent(name.Name) }
+
+// combined writes UNION, INTERSECT and EXCEPT.
+func (w *writer) combined(s *ast.Select, columns []string) string {
+	side := func(q *ast.Select, chained bool) string {
+		defer func(around *ast.Select) { w.unnamed = around }(w.unnamed)
+		if q == s.Right || s == w.unnamed {
+			w.unnamed = q
+		}
+		switch {
+		case q.With != nil || q.OrderBy != nil || q.Limit != nil || q.Offset != nil:
+			return "(" + w.query(q, columns) + ")"
+		case q.Op == ast.NoSetOp:
+			return w.query(q, columns)
+		case chained:
+			return w.combined(q, columns)
+		}
+		w.indent += queryIndent
+		text := "(" + w.line(0) + w.combined(q, columns)
+		w.indent -= queryIndent
+		return text + w.line(0) + ")"
+	}
+	left := side(s.Left, s.Left.Op == s.Op && s.Left.All == s.All)
+	if strings.HasSuffix(left, w.line(0)+")") {
+		left += " "
+	} else {
+		left += w.line(0)
+	}
+	right := side(s.Right, false)
+	if !strings.HasPrefix(right, "("+lineBreak) {
+		right = w.line(0) + right
+	}
+	return w.counted(left + [...]string{"", "UNION ", "INTERSECT ", "EXCEPT "}[s.Op] + when(s.All, "ALL ") + right)
+}
+
+// output is the select list of a query, or the arguments of an aggregate, for the clauses that name them.
+type output struct {
+	casts map[string]string // arguments with their casts, by their texts without
+	names []string
+	items []func() (text string, name bool) // nil where the columns are those of other queries; name: it is a column's
+}
+
+func (w *writer) plain(s *ast.Select, out *output, columns []string, types []datum.Type) string {
+	var items []string
+	add := func(own string, write func() (string, bool)) {
+		if len(items) == len(columns) {
+			w.fail(errUnknown)
+			return
+		}
+		text, _ := write()
+		name := columns[len(items)]
+		items, out.items = append(items, text+when(name != own, " AS "+expr.QuoteIdent(name))), append(out.items, write)
+	}
+	for _, it := range s.Items {
+		ref, _ := it.Expr.(*ast.ColumnRef)
+		for _, r := range w.m.Columns[ref] {
+			add(r.Name, func() (string, bool) { return w.column(r), true })
+		}
+		if at := len(items); w.m.Columns[ref] == nil && at < len(types) {
+			add(when(s == w.unnamed, "?column?"), func() (string, bool) { return w.item(it.Expr, types[at]), false })
+		}
+	}
+	if len(items) != len(columns) {
+		return w.fail(errUnknown)
+	}
+	text := " SELECT" + when(s.Distinct, " DISTINCT")
+	if s.DistinctOn != nil {
+		text += " ON (" + each(s.DistinctOn, func(e ast.Expr) string { return w.key(e, out) }) + ")"
+	}
+	text += " " + w.list(items)
+	if s.From != nil {
+		from := make([]string, len(s.From))
+		for i, e := range s.From {
+			from[i] = w.from(e)
+		}
+		text += w.clause(2, " FROM ") + w.list(from)
+	}
+	if s.Where != nil {
+		text += w.clause(1, " WHERE ") + w.condition(s.Where)
+	}
+	if s.GroupBy != nil {
+		text += w.clause(1, " GROUP BY ") + when(s.GroupDistinct, "DISTINCT ") + each(s.GroupBy, func(e ast.Expr) string { return w.group(e, out) })
+	}
+	if s.Having != nil {
+		text += w.clause(0, " HAVING ") + w.condition(s.Having)
+	}
+	if s.Windows != nil {
+		text += w.clause(1, " WINDOW ") + each(s.Windows, func(x ast.Window) string { return expr.QuoteIdent(x.Name) + " AS " + w.window(&x) })
+	}
+	return text
+}
+
+// key writes what is grouped or sorted by, which may name a column of the output. out is nil where it cannot.
+func (w *writer) key(e ast.Expr, out *output) string {
+	at := -1
+	if l, ok := e.(*ast.Literal); ok && l.Kind == ast.Integer && out != nil && out.casts == nil {
+		at, _ = strconv.Atoi(l.Text)
+		at--
+	}
+	ref, isName := e.(*ast.ColumnRef)
+	if isName && out != nil && len(ref.Parts) == 1 && (w.m.Bound[e] == nil || out.items == nil) {
+		at = slices.Index(out.names, ref.Parts[0])
+	}
+	var text string
+	switch {
+	case at >= 0 && at < len(out.items):
+		text, isName = out.items[at]()
+	case at >= 0:
+		return strconv.Itoa(at + 1)
+	default:
+		if text = w.value(e); out != nil && out.casts[text] != "" && out.casts[text] != text {
+			text, isName = out.casts[text], false
+		}
+	}
+	if isName {
+		return text
+	}
+	return "(" + text + ")"
+}
+
+func (w *writer) order(list []ast.SortItem, out *output) string {
+	return each(list, func(o ast.SortItem) string {
+		if o.Using.Name != "" {
+			return w.fail(errUnknown)
+		}
+		return w.key(o.Expr, out) + when(o.Desc, " DESC") +
+			when(o.Nulls == ast.NullsFirst && !o.Desc, " NULLS FIRST") + when(o.Nulls == ast.NullsLast && o.Desc, " NULLS LAST")
+	})
+}
+
+func (w *writer) group(e ast.Expr, out *output) string {
+	group := func(e ast.Expr) string { return w.group(e, out) }
+	switch e := e.(type) {
+	case *ast.Row:
+		if !e.Explicit {
+			return "(" + each(e.Args, group) + ")"
+		}
+	case *ast.GroupingSet:
+		if e.Kind != ast.Sets {
+			return [...]string{"", "ROLLUP", "CUBE"}[e.Kind] + "(" + each(e.Args, group) + ")"
+		}
+		return "GROUPING SETS (" + each(e.Args, func(set ast.Expr) string {
+			switch set.(type) {
+			case *ast.Row, *ast.GroupingSet:
+				return group(set)
+			}
+			return "(" + group(set) + ")"
+		}) + ")"
+	}
+	return w.key(e, out)
+}

@@ -1,0 +1,237 @@
+package deparse
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// bound binds an expression with the parts in it that are written here.
+func (w *writer) bound(e ast.Expr) expr.Expr {
+	x, err := w.m.Again(e, w.part)
+	if err != nil {
+		w.fail(err)
+		return expr.NewNull()
+	}
+	return x
+}
+
+func (w *writer) text(x expr.Expr, err error) string {
+	if err != nil {
+		return w.fail(err)
+	}
+	return w.counted(expr.Argument(x, w.names))
+}
+
+func (w *writer) value(e ast.Expr) string { return w.text(w.bound(e), nil) }
+
+// converted writes an expression with its cast to a type.
+func (w *writer) converted(e ast.Expr, to datum.Type) string {
+	return w.text(expr.Coerce(w.bound(e), to.WithMod(-1), expr.Implicit))
+}
+
+// item writes an output column. A literal says which type it has got.
+func (w *writer) item(e ast.Expr, of datum.Type) string {
+	x := w.bound(e)
+	if x.Type() == datum.Unknown {
+		return w.text(expr.Coerce(x, of, expr.Implicit))
+	}
+	return w.text(x, nil)
+}
+
+func (w *writer) condition(e ast.Expr) string { return w.text(expr.CoerceBool(w.bound(e), "")) }
+
+// part is what stands for a part of an expression that is written here; nil for others.
+func (w *writer) part(e ast.Expr) (expr.Expr, error) {
+	was := w.m.Bound[e]
+	if was == nil || w.err != nil {
+		return nil, w.err
+	}
+	var text string
+	kind, not := expr.VerbatimCall, false
+	switch e := e.(type) {
+	case *ast.ColumnRef:
+		if len(w.m.Columns[e]) != 1 {
+			return nil, errUnknown
+		}
+		w.columns++
+		text, kind = w.column(w.m.Columns[e][0]), expr.VerbatimColumn
+	case *ast.Case:
+		text = w.branches(e, was.Type())
+	case *ast.Grouping:
+		text = "GROUPING(" + each(e.Args, w.value) + ")"
+	case *ast.Call:
+		if _, computed := was.(*expr.Column); !computed { // by a stage of its own
+			return nil, nil
+		}
+		text = w.call(e)
+	case *ast.Subquery:
+		text, kind = w.inner(e.Query), expr.VerbatimQuery
+	case *ast.ArraySubquery:
+		text, kind = "ARRAY"+w.inner(e.Query), expr.VerbatimQuery
+	case *ast.Exists:
+		text, kind = "(EXISTS "+w.inner(e.Query)+")", expr.VerbatimQuery
+	case *ast.In:
+		if e.Query == nil {
+			return nil, nil
+		}
+		text, kind, not = w.compared(e.X, "=", false, e.Query), expr.VerbatimQuery, e.Not
+	case *ast.AnyAll:
+		if e.Query == nil {
+			return nil, nil
+		}
+		text, kind = w.compared(e.X, e.Op.Name, e.All, e.Query), expr.VerbatimQuery
+	default:
+		return nil, nil
+	}
+	w.parts++
+	x := expr.NewVerbatim(w.parts, was.Type(), text, kind)
+	if not {
+		return expr.NewNot(x)
+	}
+	return x, w.err
+}
+
+// inner writes a query within an expression.
+func (w *writer) inner(s *ast.Select) string {
+	around := w.unnamed
+	defer func() { w.unnamed = around }()
+	w.unnamed = s
+	return "(" + w.query(s, nil) + ")"
+}
+
+// compared writes the comparison of a value, or a row, with the rows of a query.
+func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string {
+	var left string
+	_, types := w.m.Output(s)
+	if row, ok := e.(*ast.Row); ok {
+		left = "(" + each(row.Args, w.value) + ")"
+	} else if len(types) == 1 {
+		x, err := expr.NewOperator(op, w.bound(e), expr.NewColumn(0, types[0], ""))
+		if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
+			left = w.text(call.Args[0], err)
+			if _, plain := call.Args[0].(*expr.Column); !plain && needsParentheses(e) {
+				left = "(" + left + ")"
+			}
+		}
+	}
+	switch {
+	case left == "":
+		return w.fail(errUnknown)
+	case all:
+		op += " ALL"
+	case op == "=":
+		op = "IN"
+	default:
+		op += " ANY"
+	}
+	return "(" + left + " " + op + " " + w.inner(s) + ")"
+}
+
+// needsParentheses reports whether a comparison that follows an expression might take only a part of it.
+func needsParentheses(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.ColumnRef, *ast.Literal, *ast.Call, *ast.Cast, *ast.Coalesce, *ast.Case, *ast.Unary:
+		return false
+	case *ast.Binary:
+		return !slices.Contains([]string{"+", "-", "*", "/", "%", "^"}, e.Op.Name)
+	}
+	return true
+}
+
+// branches writes CASE.
+func (w *writer) branches(e *ast.Case, of datum.Type) string {
+	text := w.line(0) + "CASE"
+	w.indent += itemIndent
+	var operand expr.Expr
+	if e.Operand != nil {
+		x, err := expr.ResolveUnknown(w.bound(e.Operand))
+		if operand, text = x, text+" "+w.text(x, err); err != nil {
+			return ""
+		}
+	}
+	for _, b := range e.Whens {
+		text += w.line(0) + "WHEN " + w.branch(operand, b.Cond) + " THEN " + w.converted(b.Result, of)
+	}
+	if text += w.line(0) + "ELSE "; e.Else != nil {
+		text += w.converted(e.Else, of)
+	} else {
+		text += w.text(expr.Coerce(expr.NewNull(), of.WithMod(-1), expr.Implicit))
+	}
+	w.indent -= itemIndent
+	return text + w.line(0) + "END"
+}
+
+// branch writes the condition of a branch, or what it compares an operand with.
+func (w *writer) branch(operand expr.Expr, e ast.Expr) string {
+	if operand == nil {
+		return w.condition(e)
+	}
+	value := w.bound(e)
+	x, _ := expr.NewOperator("=", operand, value)
+	if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 && value.Type() == datum.Unknown {
+		value = call.Args[1]
+	}
+	return w.text(value, nil)
+}
+
+// call writes that of an aggregate, a window function, or one that returns rows.
+func (w *writer) call(e *ast.Call) string {
+	if e.ArgNames != nil || e.Variadic || e.Special {
+		return w.fail(errUnknown)
+	}
+	args := make([]expr.Expr, len(e.Args))
+	for i := range args {
+		args[i] = w.bound(e.Args[i])
+	}
+	out := &output{casts: map[string]string{}}
+	if a, err := expr.NewAggregate(e.Name, e.Star, args, nil, false, nil); err == nil && len(a.Args) == len(args) {
+		for i, x := range a.Args {
+			out.casts[w.text(args[i], nil)], args[i] = w.text(x, nil), x
+		}
+	}
+	text := w.names.FunctionName(e.Name) + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + each(args, func(x expr.Expr) string { return w.text(x, nil) })
+	if e.OrderBy != nil {
+		text += when(e.WithinGroup, ") WITHIN GROUP (") + when(!e.WithinGroup, " ") + "ORDER BY " + w.order(e.OrderBy, out)
+	}
+	if text += ")"; e.Filter != nil {
+		text += " FILTER (WHERE " + w.condition(e.Filter) + ")"
+	}
+	switch {
+	case e.Over == nil:
+		return text
+	case e.Over.Name != "":
+		return text + " OVER " + expr.QuoteIdent(e.Over.Name)
+	}
+	return text + " OVER " + w.window(e.Over)
+}
+
+func (w *writer) window(x *ast.Window) string {
+	var parts []string
+	if x.Base != "" {
+		parts = append(parts, expr.QuoteIdent(x.Base))
+	}
+	if x.PartitionBy != nil {
+		parts = append(parts, "PARTITION BY "+each(x.PartitionBy, func(e ast.Expr) string { return w.key(e, nil) }))
+	}
+	if x.OrderBy != nil {
+		parts = append(parts, "ORDER BY "+w.order(x.OrderBy, nil))
+	}
+	if x.Frame != ast.NoFrame {
+		parts = append(parts, [...]string{"", "RANGE", "ROWS", "GROUPS"}[x.Frame]+" BETWEEN "+w.end(x.Start)+" AND "+w.end(x.End)+
+			[...]string{"", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"}[x.Exclude])
+	}
+	return "(" + strings.Join(parts, " ") + ")"
+}
+
+// end writes one of a frame.
+func (w *writer) end(b ast.Bound) string {
+	words := [...]string{"UNBOUNDED PRECEDING", " PRECEDING", "CURRENT ROW", " FOLLOWING", "UNBOUNDED FOLLOWING"}[b.Kind]
+	if b.Offset == nil {
+		return words
+	}
+	return w.value(b.Offset) + words
+}

@@ -1,0 +1,111 @@
+package deparse
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
+)
+
+// name gives an item of FROM, and those in it, names that none in reach has.
+func (w *writer) name(e ast.TableExpr) {
+	var wanted string
+	switch e := e.(type) {
+	case *ast.Table:
+		wanted = cmp.Or(e.Alias, w.tableName(e))
+	case *ast.DerivedTable:
+		wanted = e.Alias
+	case *ast.TableFunc:
+		wanted = cmp.Or(e.Alias, ast.SelectItem{Expr: e.Call}.Name())
+	case *ast.Join:
+		w.name(e.Left)
+		w.name(e.Right)
+		wanted = e.Alias
+	}
+	name := wanted
+	for n := 1; name != "" && slices.Contains(w.taken, name); n++ {
+		name = wanted + "_" + strconv.Itoa(n)
+	}
+	w.aliases[e], w.taken = name, append(w.taken, name)
+}
+
+// tableName is what a table is called now, without its schema.
+func (w *writer) tableName(e *ast.Table) string {
+	if t := w.m.Tables[e]; t != nil {
+		return t.Name
+	}
+	return e.Name.Name
+}
+
+func (w *writer) column(r bind.Referent) string {
+	name := "*"
+	if r.Name != "" {
+		name = expr.QuoteIdent(r.Name)
+	}
+	if alias := w.aliases[r.From]; alias != "" {
+		return expr.QuoteIdent(alias) + "." + name
+	}
+	return name
+}
+
+// alias names an item of FROM, with columns also all of these.
+func (w *writer) alias(e ast.TableExpr, columns bool) string {
+	if w.aliases[e] == "" {
+		return w.fail(errUnknown)
+	}
+	return " " + expr.QuoteIdent(w.aliases[e]) + when(columns, "("+each(w.m.Names[e], expr.QuoteIdent)+")")
+}
+
+func (w *writer) from(e ast.TableExpr) string {
+	switch e := e.(type) {
+	case *ast.Table:
+		name := when(e.Name.Schema != "" && e.Name.Schema != "pg_catalog", expr.QuoteIdent(e.Name.Schema)+".") + expr.QuoteIdent(e.Name.Name)
+		if t := w.m.Tables[e]; t != nil {
+			name = when(e.Only, "ONLY ") + w.names.TableName(t)
+		}
+		if e.Alias == "" && w.aliases[e] == w.tableName(e) {
+			return name
+		}
+		return name + w.alias(e, e.Columns != nil)
+	case *ast.DerivedTable:
+		return when(e.Lateral, "LATERAL ") + "(" + w.query(e.Query, nil) + ")" + w.alias(e, e.Columns != nil)
+	case *ast.TableFunc:
+		if call, ok := e.Call.(*ast.Call); ok && e.ColumnDefs == nil {
+			before := w.columns
+			text := w.call(call)
+			return when(e.Lateral || w.columns > before, "LATERAL ") + text + when(e.Ordinality, " WITH ORDINALITY") + w.alias(e, true)
+		}
+	case *ast.Join:
+		return w.counted(w.join(e))
+	}
+	return w.fail(errUnknown)
+}
+
+func (w *writer) join(e *ast.Join) string {
+	if e.UsingAlias != "" {
+		return w.fail(errUnknown)
+	}
+	left, right, on := w.from(e.Left), w.from(e.Right), ""
+	if inner, ok := e.Right.(*ast.Join); ok && inner.Alias == "" {
+		right = "(" + right + ")"
+	}
+	words := [...]string{" JOIN ", " LEFT JOIN ", " RIGHT JOIN ", " FULL JOIN ", " JOIN "}[e.Kind]
+	switch merged := w.m.Merged[e]; {
+	case merged != nil:
+		on = " USING (" + each(merged, expr.QuoteIdent) + ")"
+	case e.On != nil:
+		on = " ON " + w.condition(e.On)
+	case words == " JOIN ":
+		words = " CROSS JOIN "
+	default:
+		on = " ON TRUE"
+	}
+	text := left + w.clause(itemIndent, words) + right + on
+	if e.Alias == "" {
+		return text
+	}
+	return "(" + text + ")" + w.alias(e, e.Columns != nil)
+}
