@@ -82,6 +82,7 @@
 // SET, SHOW and RESET know the parameters that drivers use, and ssmr's own:
 //
 //	ssmr.read_consistency  strong (default), or stale: any replica answers reads
+//	ssmr.show_placement    off: the options of tables do not say how they are placed
 //	ssmr.max_staleness     how old a stale answer may be (default 10 s)
 //	ssmr.move_rate         objects that MOVE moves per second at most; 0: no bound
 //	ssmr.hint              text that placement policies are told

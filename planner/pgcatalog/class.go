@@ -79,7 +79,9 @@ func (r *rows) tableClass(c *class) {
 	r.set("relrowsecurity", datum.NewBool(c.table.Security.Enabled))
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
-	r.set("reloptions", placementOptions(c.table))
+	if r.HidesPlacement == nil || !r.HidesPlacement() {
+		r.set("reloptions", placementOptions(c.table))
+	}
 	r.set("reltablespace", integer(tablespaceOf(c.table)))
 }
 

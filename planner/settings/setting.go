@@ -124,6 +124,7 @@ var byKey = index([]Setting{
 	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, About: "How old the answer to a stale read may be."},
 	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, About: "Objects that MOVE moves per second at most; 0: no bound."},
 	{Name: "ssmr.read_consistency", kind: enumSetting, Boot: "strong", options: []string{"strong", "stale"}, About: "Whether reads are linearizable or may be answered by any replica."},
+	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", About: "Whether the options of tables say how they are placed; off for a dump that PostgreSQL is to load."},
 	{Name: "standard_conforming_strings", kind: boolSetting, Report: true, Boot: "on", only: "on", About: "Causes '...' strings to treat backslashes literally."},
 	{Name: "statement_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, About: "Sets the maximum allowed duration of any statement."},
 	{Name: "synchronize_seqscans", kind: boolSetting, Boot: "on", About: "Enable synchronized sequential scans."},

@@ -51,6 +51,11 @@ func TestDump(t *testing.T) {
 	}
 	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.keyless, spelt CASCADE", "restored")
 	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
+	run("psql", "-Xqc", "CREATE TABLE placed (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')", "dumped")
+	if !strings.Contains(run("pg_dump", "-t", "placed", "dumped"), "least_loaded") {
+		t.Error("the dump does not say how a table is placed")
+	}
+	run("pg_dump", "-Fc", "-f", archive, "dbname=dumped options=-cssmr.show_placement=off")
 	run("dropdb", "dumped")
 	run("dropdb", "restored")
 
