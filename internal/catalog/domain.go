@@ -26,6 +26,17 @@ func (d *Domain) NotNull() bool { return len(d.Checks) > 0 && d.Checks[0].Name =
 type ColumnDomain struct {
 	OID    object.OID `json:"oid"`
 	Checks []Check    `json:"checks,omitempty"`
+	// Array says that the column has arrays of the domain: the conditions are for their elements.
+	Array bool `json:"array,omitempty"`
+}
+
+// Type is the one that the column was declared with.
+func (d *ColumnDomain) Type() datum.Type {
+	t := datum.Type{OID: uint32(d.OID), Mod: -1}
+	if d.Array {
+		t, _ = t.Array()
+	}
+	return t
 }
 
 // SameConditions reports whether values satisfy both lists of conditions or none, with the same messages.
@@ -33,8 +44,9 @@ func SameConditions(a, b []Check) bool {
 	return slices.EqualFunc(a, b, func(a, b Check) bool { return a.Name == b.Name && bytes.Equal(a.Expr, b.Expr) })
 }
 
-// DomainValue makes an expression refuse what is no value of a domain.
-func DomainValue(x expr.Expr, oid object.OID, checks []Check) (expr.Expr, error) {
+// Value makes an expression refuse what is no value of the type.
+func (d *ColumnDomain) Value(x expr.Expr) (expr.Expr, error) {
+	checks := d.Checks
 	if len(checks) == 0 {
 		return x, nil
 	}
@@ -49,7 +61,7 @@ func DomainValue(x expr.Expr, oid object.OID, checks []Check) (expr.Expr, error)
 			return nil, err
 		}
 	}
-	return expr.NewDomain(x, uint32(oid), list)
+	return expr.NewDomain(x, d.Type().OID, list)
 }
 
 // CheckDomain is the error of a value that the column's domain refuses.
@@ -57,7 +69,7 @@ func (c *Column) CheckDomain(env *expr.Env, v datum.Datum) error {
 	if c.Domain == nil {
 		return nil
 	}
-	x, err := DomainValue(expr.NewConst(v, c.Type), c.Domain.OID, c.Domain.Checks)
+	x, err := c.Domain.Value(expr.NewConst(v, c.Type))
 	if err == nil {
 		_, err = x.Eval(env)
 	}

@@ -38,7 +38,7 @@ func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
 		if col.Domain == nil || len(col.Domain.Checks) == 0 || col.Dropped {
 			continue
 		}
-		value, err := catalog.DomainValue(expr.NewColumn(i, col.Type, col.Name), col.Domain.OID, col.Domain.Checks)
+		value, err := col.Domain.Value(expr.NewColumn(i, col.Type, col.Name))
 		if err != nil {
 			return c, err
 		}

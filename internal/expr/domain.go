@@ -10,7 +10,7 @@ import (
 // Domain is a value that has to be one of a domain: it is of the type below that.
 type Domain struct {
 	Arg    Expr
-	OID    uint32 // of the domain
+	OID    uint32 // of the domain, or of its arrays: the conditions are for each element then
 	Checks []DomainCheck
 	ext    extent
 }
@@ -47,28 +47,48 @@ func (e *Domain) Eval(env *Env) (datum.Datum, error) {
 	}
 	row := env.Row
 	defer func() { env.Row = row }()
-	env.Row = []datum.Datum{v}
+	domain, isArray := datum.Type{OID: e.OID, Mod: -1}.Elem()
+	if !isArray {
+		env.Row = []datum.Datum{v}
+		return v, e.test(env, datum.Type{OID: e.OID, Mod: -1})
+	}
+	if v.IsNull() {
+		return v, nil
+	}
+	elems, work := v.Array().Elems, int64(0)
 	for _, c := range e.Checks {
-		domain := datum.Type{OID: e.OID, Mod: -1}
+		work += datum.SlotBytes * int64(1+Size(c.Cond))
+	}
+	for i := 0; i < len(elems) && err == nil; i++ {
+		if env.Row, err = elems[i:i+1:i+1], env.Spend(work); err == nil {
+			err = e.test(env, domain)
+		}
+	}
+	return v, err
+}
+
+// test returns the error of the first condition that the value in env's row breaks.
+func (e *Domain) test(env *Env, domain datum.Type) error {
+	for _, c := range e.Checks {
 		if c.Name == "" {
-			if v.IsNull() {
+			if env.Row[0].IsNull() {
 				e := pgerror.New(pgerror.NotNullViolation, "domain %s does not allow null values", domain)
 				e.DataType = domain.String()
-				return v, e
+				return e
 			}
 			continue
 		}
 		ok, null, err := EvalBool(c.Cond, env)
 		if err != nil {
-			return v, err
+			return err
 		}
 		if !ok && !null {
 			e := pgerror.New(pgerror.CheckViolation, "value for domain %s violates check constraint \"%s\"", domain, c.Name)
 			e.DataType, e.Constraint = domain.String(), c.Name
-			return v, e
+			return e
 		}
 	}
-	return v, nil
+	return nil
 }
 
 func (e *Domain) children() []Expr                           { return []Expr{e.Arg} }

@@ -186,7 +186,7 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
 	}
-	return b.ofDomain(x, &catalog.ColumnDomain{OID: domain.OID, Checks: domain.Domain.Checks})
+	return b.ofDomain(x, domain)
 }
 
 // castOperand binds what is cast. The elements of ARRAY[...]::type[] are cast one

@@ -64,7 +64,7 @@ func (b *Binder) ofDomain(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr,
 	if err := b.growBy(checksBytes(domain.Checks)); err != nil {
 		return nil, err
 	}
-	return catalog.DomainValue(x, domain.OID, domain.Checks)
+	return domain.Value(x)
 }
 
 // rulesBytes is about what the columns of a table take in a statement that writes it, with their defaults and conditions.

@@ -82,9 +82,7 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]recordField, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.typ = t; domain != nil {
-			f.domain = &catalog.ColumnDomain{OID: domain.OID, Checks: domain.Domain.Checks}
-		}
+		f.typ, f.domain = t, domain
 		fields = append(fields, f)
 	}
 	call, _ := fn.Call.(*ast.Call)

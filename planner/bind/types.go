@@ -25,8 +25,8 @@ var informationTypes = map[string]datum.Type{
 	"time_stamp": datum.TimestampTZ, "yes_or_no": datum.Varchar,
 }
 
-// TypeOrDomain is TypeName with the definition of the domain that the name means; nil where it means none.
-func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, error) {
+// TypeOrDomain is TypeName with the domain that the name means, or whose arrays; nil where it means none.
+func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
 	if t, ok := informationTypes[n.Name]; ok && n.Schema == "information_schema" {
 		if len(n.Bounds) > 0 {
 			t, _ = t.Array()
@@ -63,10 +63,15 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.Definition, 
 	}
 	b.naming.noteName(n, catalog.NameUse{Type: d.OID})
 	if d.Domain != nil {
-		if len(n.Bounds) > 0 {
-			return datum.Type{}, nil, pgerror.NotSupported("an array of a domain").At(n.Position())
+		domain := &catalog.ColumnDomain{OID: d.OID, Checks: d.Domain.Checks, Array: len(n.Bounds) > 0}
+		if !domain.Array {
+			return d.Domain.Base, domain, nil
 		}
-		return d.Domain.Base, d, nil
+		t, ok := d.Domain.Base.Array()
+		if !ok {
+			return t, nil, pgerror.NotSupported("an array of a domain over arrays").At(n.Position())
+		}
+		return t, domain, nil
 	}
 	t := datum.Type{OID: uint32(d.OID), Mod: -1}
 	if len(n.Bounds) > 0 {

@@ -150,8 +150,11 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 				next = clone(t)
 			}
 			c = &next.Columns[i]
-			c.Domain = &catalog.ColumnDomain{OID: a.old.OID, Checks: now.Checks}
-			if sameDefault(c.Default, old.Default) && !c.Serial {
+			c.Domain = &catalog.ColumnDomain{OID: a.old.OID, Checks: now.Checks, Array: c.Domain.Array}
+			if c.Domain.Array && a.added != nil {
+				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
+			}
+			if sameDefault(c.Default, old.Default) && !c.Serial && !c.Domain.Array {
 				c.Default = now.Default
 			}
 			if a.added != nil {
@@ -206,6 +209,7 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 
 // castsTo reports whether an expression that a table's definition has makes values of a domain: it has the conditions, too.
 func castsTo(t *catalog.Table, domain object.OID) bool {
+	arrays := (&catalog.ColumnDomain{OID: domain, Array: true}).Type()
 	var stored [][]byte
 	add := func(d *catalog.Default) {
 		if d != nil {
@@ -239,7 +243,7 @@ func castsTo(t *catalog.Table, domain object.OID) bool {
 		if x, err := expr.Decode(encoded); err == nil {
 			expr.Walk(x, func(x expr.Expr) bool {
 				d, is := x.(*expr.Domain)
-				found = found || is && d.OID == uint32(domain)
+				found = found || is && (d.OID == uint32(domain) || d.OID == arrays.OID)
 				return !found
 			})
 		}

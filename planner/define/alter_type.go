@@ -18,7 +18,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if err != nil {
 		return err
 	}
-	if domain != nil && len(domain.Domain.Checks) > 0 {
+	if domain != nil && len(domain.Checks) > 0 {
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a domain with conditions").At(x.Position())
 	}
 	c := &a.table.Columns[i]
@@ -58,10 +58,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Collation, err = collation(x.Collation, to); err != nil {
 		return err
 	}
-	c.Type, c.Domain, a.changed = to, nil, true
-	if domain != nil {
-		c.Domain = &catalog.ColumnDomain{OID: domain.OID}
-	}
+	c.Type, c.Domain, a.changed = to, domain, true
 	if err := a.rereadConditions(i); err != nil {
 		return err
 	}

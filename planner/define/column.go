@@ -115,9 +115,7 @@ func (d *definer) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 	if err != nil {
 		return err
 	}
-	if domain != nil {
-		c.Domain = &catalog.ColumnDomain{OID: domain.OID, Checks: domain.Domain.Checks}
-	}
+	c.Domain = domain
 	if t.IsPseudo() {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, t)
 	}
@@ -175,7 +173,7 @@ func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
 	if null && c.Serial {
 		return conflictingNull(d.table, c, def)
 	}
-	if c.Domain != nil && !valued {
+	if c.Domain != nil && !c.Domain.Array && !valued {
 		c.Default = d.binder.Config.Catalog.Definitions[c.Domain.OID].Domain.Default
 	}
 	return nil

@@ -173,7 +173,9 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 			number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation, notNull: c.NotNull, dropped: c.Dropped || c.Hidden,
 			hasDefault: s.defaultOf(t, i) != "", missing: c.Missing != nil, acl: grants[i], generated: c.Generated != nil,
 		}
-		if c.Domain != nil {
+		if c.Domain != nil && c.Domain.Array {
+			x.typ = c.Domain.Type()
+		} else if c.Domain != nil {
 			x.domain = c.Domain.OID
 		}
 		switch {

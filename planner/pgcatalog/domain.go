@@ -37,7 +37,7 @@ func (s *Source) domains() (list []*catalog.Definition) {
 
 // domainDefault reports whether a column has its default from its domain.
 func (s *Source) domainDefault(c *catalog.Column) bool {
-	if c.Domain == nil || c.Default == nil {
+	if c.Domain == nil || c.Domain.Array || c.Default == nil {
 		return false
 	}
 	d := s.Definitions[c.Domain.OID]

@@ -1,0 +1,27 @@
+-- Arrays of domains: the conditions are for each element.
+CREATE DOMAIN dose AS int NOT NULL DEFAULT 5 CONSTRAINT positive CHECK (VALUE > 0);
+CREATE DOMAIN short AS varchar(3) CHECK (VALUE <> 'bad');
+CREATE TABLE plans (id int PRIMARY KEY, doses dose[], names short[] DEFAULT '{a}');
+INSERT INTO plans VALUES (1, '{1,2}', '{abc,NULL}'), (2, NULL, NULL), (3, '{{1,2},{3,4}}', '{}');
+INSERT INTO plans (id) VALUES (4);
+INSERT INTO plans VALUES (5, '{1,0}');
+INSERT INTO plans VALUES (5, '{1,NULL}');
+INSERT INTO plans VALUES (5, '{1}', '{long}');
+INSERT INTO plans VALUES (5, '{1}', ARRAY['ok', 'bad']);
+UPDATE plans SET doses[2] = -1 WHERE id = 1;
+UPDATE plans SET doses = '{7,8}' WHERE id = 2;
+SELECT id, doses::text, names::text FROM plans ORDER BY id;
+SELECT ('{3,4}'::dose[])::text;
+SELECT ('{3,-4}'::dose[])::text;
+SELECT (NULL::dose[])::text;
+SELECT attname, format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'plans'::regclass AND attnum > 0 ORDER BY attnum;
+SELECT data_type::text, udt_name::text, domain_name::text, is_nullable::text FROM information_schema.columns WHERE table_name = 'plans' AND column_name = 'doses';
+ALTER DOMAIN dose ADD CHECK (VALUE < 100);
+ALTER DOMAIN dose SET DEFAULT 6;
+ALTER DOMAIN dose DROP CONSTRAINT positive;
+INSERT INTO plans (id) VALUES (6);
+INSERT INTO plans VALUES (7, '{0}');
+SELECT id, doses::text FROM plans WHERE id > 5 ORDER BY id;
+DROP DOMAIN dose;
+DROP TABLE plans;
+DROP DOMAIN dose, short;
