@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -151,7 +152,7 @@ func (b *Binder) role() object.RoleID {
 type edit struct {
 	at   int // characters from 1
 	use  catalog.NameUse
-	star string // what a star stands for; empty: the place has a name
+	star []string // what a star stands for; nil: the place has a name
 }
 
 // noteUse notes a place that names a table.
@@ -191,7 +192,7 @@ func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
 			names[i] = expr.QuoteIdent(in[i].name) + "." + names[i]
 		}
 	}
-	n.edits = append(n.edits, edit{at: ref.Position(), star: strings.Join(names, ", ")})
+	n.edits = append(n.edits, edit{at: ref.Position(), star: names})
 }
 
 // cut makes the text of a view's query what is kept of it. It begins at offset characters.
@@ -204,19 +205,36 @@ func (n *naming) cut(text string, offset int) (parts []string, uses []catalog.Na
 			continue // it was bound twice
 		}
 		part += string(source[done:at])
-		end := nameEnd(source, at, e.star != "")
+		end := at + len("TABLE")
+		short := e.star != nil && end < len(source) && tableWord.MatchString(string(source[at:end+1]))
+		if !short {
+			end = nameEnd(source, at, e.star != nil)
+		}
 		if end < len(source) && source[end] == '&' {
 			return nil, nil, pgerror.NotSupported("a name with escapes in a view").At(e.at)
 		}
-		if e.star != "" {
-			part += e.star
-		} else {
+		switch {
+		case short:
+			part += "SELECT " + strings.Join(e.star, ", ") + " FROM"
+		case len(e.star) > 0: // the parentheses of (t).* stay around the first column
+			first := e.star[0] + strings.Repeat(")", closing(source[at:end]))
+			part += strings.Join(append([]string{first}, e.star[1:]...), ", ")
+		case e.star == nil:
 			e.use.Text = string(source[at:end])
 			parts, uses, part = append(parts, part), append(uses, e.use), ""
 		}
 		done = end
 	}
 	return append(parts, part+string(source[done:])), uses, nil
+}
+
+// tableWord begins TABLE t, which has no star in its text.
+var tableWord = regexp.MustCompile(`^(?i:table)[\s"/-]`)
+
+// closing counts the closing parentheses behind a name.
+func closing(s []rune) int {
+	text := string(s)
+	return strings.Count(text[strings.LastIndexByte(text, '"')+1:], ")")
 }
 
 // nameEnd is where a name with dots ends that begins at a place; with star, the star behind it.
@@ -270,8 +288,26 @@ func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset 
 			v.Zone = f.Location.String()
 		}
 	}
-	v.Text, v.Uses, err = n.cut(text, offset)
+	if v.Text, v.Uses, err = n.cut(text, offset); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(n.edits, func(e edit) bool { return e.star != nil }) {
+		err = b.checkStars(v)
+	}
 	return q.columns, err
+}
+
+// checkStars refuses a view that could not be read with names in the places of its stars: where two columns have one, say.
+func (b *Binder) checkStars(v *catalog.View) error {
+	again := New(b.Context, b.Config)
+	stmt, err := again.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
+	if s, ok := stmt.(*ast.Select); ok && err == nil {
+		_, err = again.definition(s, &naming{tables: v.Names})
+	}
+	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
+		return pgerror.NotSupported("this * in a view").WithHint("Name the columns.")
+	}
+	return Unplaced(err)
 }
 
 // described binds a query that changes data for its columns alone: nothing of it gets into the plan but the schemas

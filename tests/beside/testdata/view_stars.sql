@@ -1,0 +1,22 @@
+-- A star in a view stands for the columns that there were, however it is written.
+CREATE TABLE starred (a int PRIMARY KEY, "b)" int);
+CREATE TABLE bare ();
+INSERT INTO starred VALUES (1, 2);
+INSERT INTO bare DEFAULT VALUES;
+CREATE VIEW whole AS TABLE starred;
+CREATE VIEW mixed AS SELECT 0 AS a, 0 AS b UNION ALL table ONLY starred UNION ALL (WITH w AS (TABLE"starred") TABLE w);
+CREATE VIEW fields AS SELECT (starred).* FROM starred;
+CREATE VIEW nested AS SELECT (( "s)" )) . *, ROW(("s)").*)::text AS r FROM starred "s)";
+CREATE VIEW nothing AS SELECT count(*) FROM (SELECT * FROM bare) x;
+CREATE MATERIALIZED VIEW kept AS TABLE starred;
+ALTER TABLE starred ADD c int;
+ALTER TABLE bare ADD c int;
+REFRESH MATERIALIZED VIEW kept;
+TABLE whole;
+TABLE mixed ORDER BY 1;
+TABLE fields;
+TABLE nested;
+TABLE nothing;
+TABLE kept;
+SET client_min_messages = warning;
+DROP TABLE starred, bare CASCADE;
