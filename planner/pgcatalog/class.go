@@ -81,8 +81,8 @@ func (r *rows) tableClass(c *class) {
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
 	if r.HidesPlacement == nil || !r.HidesPlacement() {
 		r.set("reloptions", placementOptions(c.table))
+		r.set("reltablespace", integer(tablespaceOf(c.table)))
 	}
-	r.set("reltablespace", integer(tablespaceOf(c.table)))
 }
 
 // placementOptions are a table's options as CREATE TABLE ... WITH has them; NULL for those that a table
