@@ -97,6 +97,10 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 		owner, err := p.roleName()
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Owner: owner}, err
 	}
+	if p.atWord("rename") {
+		p.i = len(p.toks) - 1
+		return &ast.Unsupported{Pos: a.Pos, What: "ALTER DATABASE ... RENAME"}, nil
+	}
 	p.i = start
 	return p.otherObject("ALTER")
 }
