@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // The relations that number what depends on each other.
@@ -61,6 +62,11 @@ func (s *Source) serverDependencies() []dependency {
 	list := []dependency{member(namespaceRelation, uint32(catalog.ServerSchema))}
 	if t := s.Type(datum.CIText); t != nil {
 		list = append(list, dependency{typeRelation, uint32(t.OID), extensionRelation, uint32(s.Extension(t.Name).OID), 0, "e"})
+	}
+	for _, f := range extensionFunctions() {
+		if d := s.Extension(expr.ExtensionOf(f.Name)); d != nil {
+			list = append(list, dependency{procRelation, f.ID, extensionRelation, uint32(d.OID), 0, "e"})
+		}
 	}
 	s.build()
 	for _, c := range s.classes {

@@ -29,6 +29,10 @@ func describeObject(s *Source, a []datum.Datum) (datum.Datum, error) {
 		if name := s.typeName(oid); name != "" {
 			return text("type " + name), nil
 		}
+	case procRelation:
+		if f := functionByOID(oid); f != nil {
+			return text("function " + s.FunctionName(f.name) + "(" + typeNames(f.args, ",") + ")"), nil
+		}
 	case namespaceRelation:
 		if schema := s.SchemaByID(object.OID(oid)); schema != nil {
 			return text("schema " + expr.QuoteIdent(schema.Name)), nil

@@ -39,19 +39,17 @@ var catalogFunctions = map[string]catalogFunction{
 	"aclexplode.is_grantable": aclPart(datum.Bool, func(it *privilege.Item, right privilege.Set) datum.Datum {
 		return datum.NewBool(it.Grantable&right != 0)
 	}),
-	"col_description":          columnDescription,
-	"obj_description":          objDescription,
-	"oidvectortypes":           vectorTypes,
-	"pg_blocking_pids":         blockingPIDs,
-	"pg_char_to_encoding":      encodingNumber,
-	"pg_collation_is_visible":  isBuiltin("pg_collation"),
-	"pg_column_is_updatable":   isTable,
-	"pg_conversion_is_visible": always(datum.Null),
-	"pg_describe_object":       describeObject,
-	"pg_encoding_to_char":      encodingName,
-	"pg_function_is_visible": func(_ *Source, a []datum.Datum) (datum.Datum, error) {
-		return yesOrNull(functionByOID(oidOf(a[0])) != nil), nil
-	},
+	"col_description":                    columnDescription,
+	"obj_description":                    objDescription,
+	"oidvectortypes":                     vectorTypes,
+	"pg_blocking_pids":                   blockingPIDs,
+	"pg_char_to_encoding":                encodingNumber,
+	"pg_collation_is_visible":            isBuiltin("pg_collation"),
+	"pg_column_is_updatable":             isTable,
+	"pg_conversion_is_visible":           always(datum.Null),
+	"pg_describe_object":                 describeObject,
+	"pg_encoding_to_char":                encodingName,
+	"pg_function_is_visible":             functionVisible,
 	"pg_get_constraintdef":               constraintDefinition,
 	"pg_get_expr":                        storedExpression,
 	"pg_get_function_arg_default":        always(datum.Null),
@@ -315,6 +313,13 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 		}
 		x.byOID[f.oid] = f
 		x.byName[f.name] = append(x.byName[f.name], f)
+	}
+	for _, s := range extensionFunctions() {
+		f := &function{oid: s.ID, name: s.Name, result: s.Result.OID}
+		for _, t := range s.Args {
+			f.args = append(f.args, t.OID)
+		}
+		x.byOID[f.oid] = f
 	}
 	return x
 })

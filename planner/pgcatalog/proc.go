@@ -18,13 +18,21 @@ func pgProc(r *rows) {
 		return
 	}
 	wanted := r.wantedOID("oid")
-	for _, f := range functions() {
+	for _, f := range slices.Concat(functions(), extensionFunctions()) {
 		if wanted != 0 && f.ID != wanted {
 			continue
 		}
+		schema := catalog.CatalogSchema
+		if f.ID >= firstOwnFunction {
+			d := r.Extension(expr.ExtensionOf(f.Name))
+			if d == nil {
+				continue
+			}
+			schema = d.Schema
+		}
 		r.set("oid", integer(f.ID))
 		r.set("proname", text(f.Name))
-		r.set("pronamespace", integer(catalog.CatalogSchema))
+		r.set("pronamespace", integer(schema))
 		r.set("proowner", integer(catalog.BootstrapRole))
 		r.set("prolang", integer(internalLanguage))
 		r.set("procost", datum.NewFloat(1))
@@ -61,7 +69,7 @@ func pgProc(r *rows) {
 // anyType is the pseudo-type "any".
 const anyType = 2276
 
-// firstOwnFunction is the first number of what is a word of the grammar in PostgreSQL, and no function.
+// firstOwnFunction is the first number of what is a word of the grammar in PostgreSQL, or a function of an extension.
 const firstOwnFunction = 90000
 
 // functions are what can be called by name and is in PostgreSQL's pg_proc.
@@ -70,6 +78,22 @@ var functions = sync.OnceValue(func() []expr.Signature {
 		return f.Kind == expr.OperatorSignature || f.ID >= firstOwnFunction
 	})
 })
+
+// extensionFunctions are those that are shown where their extension was created.
+var extensionFunctions = sync.OnceValue(func() []expr.Signature {
+	return slices.DeleteFunc(expr.Signatures(), func(f expr.Signature) bool {
+		return f.Kind != expr.FunctionSignature || f.ID < firstOwnFunction || expr.ExtensionOf(f.Name) == ""
+	})
+})
+
+// functionVisible is pg_function_is_visible.
+func functionVisible(s *Source, a []datum.Datum) (datum.Datum, error) {
+	f := functionByOID(oidOf(a[0]))
+	if f == nil {
+		return datum.Null, nil
+	}
+	return datum.NewBool(f.oid < firstOwnFunction || s.extensionPrefix(expr.ExtensionOf(f.name)) == ""), nil
+}
 
 // pgAggregate is pg_aggregate.
 func pgAggregate(r *rows) {
