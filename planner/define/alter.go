@@ -21,17 +21,6 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if t, err := b.Named(s.Table.Name); err == nil && t.Sequence != nil && len(s.Actions) == 1 {
 		return b.alterSequenceAsTable(s)
 	}
-	if x, ok := s.Actions[0].(*ast.RenameTable); ok {
-		if _, err := b.Named(s.Table.Name); err != nil {
-			if _, _, err := b.indexOf(s.Table.Name, false); err == nil {
-				p, err := b.alterIndex(ctx, &ast.AlterIndex{Pos: s.Pos, Name: s.Table.Name, To: x.To})
-				if err == nil {
-					p.Tag = alterTag(s)
-				}
-				return p, err
-			}
-		}
-	}
 	if x, ok := s.Actions[0].(*ast.SetOwner); ok && len(s.Actions) == 1 {
 		return b.tableOwner(s, x)
 	}
