@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -129,6 +130,43 @@ func change(r *rand.Rand) string {
 		return fmt.Sprintf(`INSERT INTO letter (person) VALUES (%d)`, id)
 	}
 	return fmt.Sprintf(`INSERT INTO letter (sender) VALUES ('%s')`, email)
+}
+
+// TestHotParent has transactions of all nodes add children to one parent, which is updated meanwhile. None waits for
+// another, as all are driven by one goroutine; who would delete the parent does.
+func TestHotParent(t *testing.T) {
+	cluster := harness.Start(t, 3, "--groups", "2")
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	must := func(conn *pgx.Conn, sql string) {
+		t.Helper()
+		if _, err := conn.Exec(ctx, sql); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	owner := connectTo(ctx, t, cluster, 0)
+	must(owner, `CREATE TABLE shop (id int PRIMARY KEY, visits int)`)
+	must(owner, `CREATE TABLE sale (id int PRIMARY KEY, shop int REFERENCES shop)`)
+	must(owner, `INSERT INTO shop VALUES (1, 0)`)
+	var buyers []*pgx.Conn
+	for i := range 6 {
+		buyers = append(buyers, connectTo(ctx, t, cluster, i%3))
+		must(buyers[i], "BEGIN ISOLATION LEVEL "+[]string{"SERIALIZABLE", "READ COMMITTED"}[i%2])
+		must(buyers[i], fmt.Sprintf(`INSERT INTO sale VALUES (%d, 1)`, i))
+		must(owner, `UPDATE shop SET visits = visits + 1 WHERE id = 1`)
+	}
+	must(owner, `SET lock_timeout = 200`)
+	var failed *pgconn.PgError
+	if _, err := owner.Exec(ctx, `DELETE FROM shop WHERE id = 1`); !errors.As(err, &failed) || failed.Code != "55P03" {
+		t.Errorf("the DELETE of the parent has not waited: %v", err)
+	}
+	for _, conn := range slices.Backward(buyers) {
+		must(conn, "COMMIT")
+	}
+	var sales int
+	if err := owner.QueryRow(ctx, `SELECT count(*) FROM sale JOIN shop ON shop.id = shop WHERE visits = 6`).Scan(&sales); err != nil || sales != len(buyers) {
+		t.Errorf("%d sales of %d: %v", sales, len(buyers), err)
+	}
 }
 
 func connectTo(ctx context.Context, t *testing.T, cluster *harness.Cluster, node int) *pgx.Conn {
