@@ -32,7 +32,7 @@ const (
 
 // Disk is a file system in memory.
 type Disk struct {
-	mem *vfs.MemFS
+	mem *memory
 	fs  storage.FS
 
 	mu    sync.Mutex // guards what follows
@@ -51,8 +51,8 @@ type stall struct {
 func NewDisk() *Disk { return newDisk(vfs.NewCrashableMem()) }
 
 func newDisk(mem *vfs.MemFS) *Disk {
-	d := &Disk{mem: mem, fails: make(map[Op]error), stall: make(map[Op]stall)}
-	d.fs = errorfs.Wrap(mem, errorfs.InjectorFunc(d.inject))
+	d := &Disk{mem: &memory{MemFS: mem}, fails: make(map[Op]error), stall: make(map[Op]stall)}
+	d.fs = errorfs.Wrap(d.mem, errorfs.InjectorFunc(d.inject))
 	return d
 }
 

@@ -1,0 +1,39 @@
+package storagetest
+
+import (
+	"io"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// memory is a MemFS that can be cloned at any time. In Pebble 2.1 three operations take the lock against clones twice,
+// and hang for good, with the clone, where one begins in between.
+type memory struct {
+	*vfs.MemFS
+	cloning sync.RWMutex
+}
+
+func (m *memory) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
+	m.cloning.Lock()
+	defer m.cloning.Unlock()
+	return m.MemFS.CrashClone(cfg)
+}
+
+func (m *memory) Link(from, to string) error {
+	m.cloning.RLock()
+	defer m.cloning.RUnlock()
+	return m.MemFS.Link(from, to)
+}
+
+func (m *memory) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	m.cloning.RLock()
+	defer m.cloning.RUnlock()
+	return m.MemFS.ReuseForWrite(from, to, category)
+}
+
+func (m *memory) Lock(path string) (io.Closer, error) {
+	m.cloning.RLock()
+	defer m.cloning.RUnlock()
+	return m.MemFS.Lock(path)
+}
