@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -30,9 +31,15 @@ func (p *placements) rooms() {
 		before := p.directoryBytes()
 		p.exec("CREATE TABLE " + r.table + " (room integer, id bigserial, body text NOT NULL, PRIMARY KEY (room, id)) WITH (" + r.with + ")")
 		p.Logf("loading %s", r.table)
-		for i := range roomMessages { // through all nodes, so that leadership stays where it is
-			p.execAt(p.nodes[i%len(p.nodes)], fmt.Sprintf("INSERT INTO %s (room, body) SELECT g, '%s' FROM generate_series(1, %d) AS s(g)", r.table, strings.Repeat("x", 80), roomCount))
+		var loading sync.WaitGroup
+		for first, node := range p.nodes { // through all at once, so that leadership stays where it is
+			loading.Go(func() {
+				for i := first; i < roomMessages; i += len(p.nodes) {
+					p.execAt(node, fmt.Sprintf("INSERT INTO %s (room, body) SELECT g, '%s' FROM generate_series(1, %d) AS s(g)", r.table, strings.Repeat("x", 80), roomCount))
+				}
+			})
 		}
+		loading.Wait()
 		tables = append(tables, r.table)
 		directory = append(directory, p.directoryBytes()-before)
 	}
