@@ -62,10 +62,15 @@ func (x *entry) touchTable(t object.TableID) {
 	x.m.Changes.ChangedTable(x.index, t)
 }
 
+// rewrittenKey is that of the note that a row has to be copied again.
+func rewrittenKey(id object.ID) []byte {
+	return stored.AppendObjectKey(nil, stored.PrefixRewritten, id)
+}
+
 // noteRewritten notes that a row was written, if it has to be copied again for that.
 func (x *entry) noteRewritten(id object.ID) {
 	if c := x.m.copyOfRow(id); c != nil && !c.Hidden && id < c.Upto {
-		x.batch.Set(stored.AppendObjectKey(nil, stored.PrefixRewritten, id), nil)
+		x.batch.Set(rewrittenKey(id), nil)
 	}
 }
 
@@ -78,7 +83,7 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 	c.Move, answer.Members = b.Move, appendMembers(answer.Members, rows)
 	if d.Copy = command.Copying; c.Upto == stored.LastID {
 		copied := len(answer.Members)
-		if d.Copy, err = x.copyRewritten(c.Group, room, answer); err != nil {
+		if d.Copy, err = x.copyRewritten(c, room, answer); err != nil {
 			return d, err
 		}
 		x.noteProgress(c, d.Copy, answer.Members[copied:])
@@ -116,23 +121,28 @@ func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []c
 var errNoRoom = errors.New("no room")
 
 // copyRewritten copies the rows of a group that were written since they were copied, as far as there is room.
-func (x *entry) copyRewritten(group object.ID, room *room, answer *command.Departed) (command.CopyState, error) {
-	for _, s := range x.m.live.GroupSpans(group) {
-		lower := stored.AppendObjectKey(nil, stored.PrefixRewritten, s.Start)
-		var last []byte
-		err := stored.ScanRange(x.batch, lower, stored.AppendObjectKey(nil, stored.PrefixRewritten, s.End), func(key, _ []byte) error {
+//
+// Their notes are deleted as a range where no step has come so far, and else one by one: ranges that lie in each other cost every reader of
+// the store the square of their number.
+func (x *entry) copyRewritten(c *stored.Copy, room *room, answer *command.Departed) (command.CopyState, error) {
+	for _, s := range x.m.live.GroupSpans(c.Group) {
+		before := len(answer.Members)
+		err := stored.ScanRange(x.batch, rewrittenKey(s.Start), rewrittenKey(s.End), func(key, _ []byte) error {
 			if !room.left() {
 				return errNoRoom
 			}
-			last = append(last[:0], key...)
 			a, err := x.copyOf(object.ID(key[1:]))
 			room.take(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
 			room.cost -= 2 * coldCost // each is in a block of its own, here and at the destination
 			answer.Members = append(answer.Members, a)
 			return err
 		})
-		if last != nil {
-			x.batch.DeleteRange(lower, append(last, 0))
+		copied := answer.Members[before:]
+		for ; len(copied) > 0 && copied[0].ID <= c.Reached; copied = copied[1:] {
+			x.batch.Delete(rewrittenKey(copied[0].ID))
+		}
+		if len(copied) > 0 {
+			x.batch.DeleteRange(rewrittenKey(copied[0].ID), rewrittenKey(copied[len(copied)-1].ID+"\x00"))
 		}
 		if err == errNoRoom {
 			return command.CatchingUp, nil
@@ -160,7 +170,7 @@ func (x *entry) copyAgain(move object.LocationVersion, id object.ID) (a command.
 	if c := x.m.copyOfRow(id); c == nil || c.Move != move {
 		return a, false, nil
 	}
-	_, rewritten, err := x.batch.Get(nil, stored.AppendObjectKey(nil, stored.PrefixRewritten, id))
+	_, rewritten, err := x.batch.Get(nil, rewrittenKey(id))
 	if err != nil || rewritten {
 		return a, false, err
 	}
@@ -224,7 +234,7 @@ func (x *entry) discard(b *command.Discard) (*command.Result, error) {
 		}
 		if !c.Hidden {
 			for _, s := range x.m.live.GroupSpans(group) {
-				x.batch.DeleteRange(stored.AppendObjectKey(nil, stored.PrefixRewritten, s.Start), stored.AppendObjectKey(nil, stored.PrefixRewritten, s.End))
+				x.batch.DeleteRange(rewrittenKey(s.Start), rewrittenKey(s.End))
 			}
 		}
 		x.dropCopy(c)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -481,4 +482,55 @@ func TestSmallGroupsAreNotCopied(t *testing.T) {
 	if d := a.do(b).(*command.Departed); !d.Objects[0].Gone || !d.Objects[1].Deferred || len(d.Members) != 10 {
 		t.Errorf("%+v, %d rows", d.Objects, len(d.Members))
 	}
+}
+
+// BenchmarkCatchingUp is a step that copies rows again, of a group all of whose rows were written while it was copied, and are written still.
+func BenchmarkCatchingUp(b *testing.B) {
+	const rows, each = 100_000, 512
+	source, _ := grouped(b, false)
+	source.keepLog = false
+	write := func(kind command.WriteKind, from, to int) {
+		w := &command.Write{Kind: kind, Table: groupTable, Schema: schemaVersion}
+		for n := from; n < to; n++ {
+			w.Targets = append(w.Targets, command.Target{ID: memberID(b, groupTable, 7, -n), Version: 10, Row: rowOf(7, -n, "x")})
+		}
+		if kind == command.Update {
+			w.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText("y"), datum.Text)}}})
+		}
+		if got := source.write(w); got.Affected != int64(to-from) {
+			b.Fatal(outcome(got))
+		}
+	}
+	move := object.LocationVersion(20)
+	step := func(most uint32) command.CopyState {
+		move++
+		d := departure(b, move, 2, 7)
+		d.Rows, d.CopyOnly = most, move > 21
+		state := source.do(d).(*command.Departed).Objects[0].Copy
+		source.do(&command.Settle{Moves: []object.LocationVersion{move}})
+		return state
+	}
+	for n := 0; n < rows; n += 100 {
+		write(command.Create, n, n+100)
+	}
+	for step(512) != command.CaughtUp {
+	}
+	var steps int
+	var longest time.Duration
+	for b.Loop() {
+		for _, c := range source.m.copies {
+			c.Reached = ""
+		}
+		for n := 0; n < rows; n += 100 {
+			write(command.Update, n, n+100)
+		}
+		for state := command.CatchingUp; state != command.CaughtUp; steps++ {
+			write(command.Update, steps*7919%rows, steps*7919%rows+1)
+			began := time.Now()
+			state = step(each)
+			longest = max(longest, time.Since(began))
+		}
+	}
+	b.ReportMetric(float64(steps)/float64(b.N), "steps/op")
+	b.ReportMetric(longest.Seconds()*1000, "longest-ms")
 }

@@ -46,7 +46,7 @@ func groupVersion(static bool) object.LocationVersion {
 }
 
 // grouped is two partitions with groups in two tables; the first has all slots.
-func grouped(t *testing.T, static bool) (a, b *fixture) {
+func grouped(t testing.TB, static bool) (a, b *fixture) {
 	a, b = newFixture(t, 1), newFixture(t, 2)
 	a.allSlots(1)
 	for _, f := range []*fixture{a, b} {
