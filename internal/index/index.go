@@ -10,6 +10,7 @@ package index
 
 import (
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -29,6 +30,9 @@ const (
 	MaxNodes = 512
 	// maxNumericBits bounds the numerics that are put into keys.
 	maxNumericBits = 4096
+	// maxDocument bounds the bytes of a jsonb in which a key is looked for, and stepNodes is what each step into it counts as.
+	maxDocument = 16 << 10
+	stepNodes   = 48
 )
 
 // Index computes the entries of one index. It is immutable.
@@ -46,6 +50,7 @@ type Index struct {
 type key struct {
 	expr.Expr
 	fold func(byte) byte // nil: it is the expression itself
+	in   *expr.Column    // the jsonb that it is a part of; nil as a rule
 }
 
 // New prepares an index; nil where it has no local entries: it is global alone; or its method
@@ -101,12 +106,46 @@ func (n *Index) computed(c *catalog.Condition) key {
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 1 && call.Args[0].Type().Kind() == datum.KindText {
 		switch call.Fn.Name {
 		case "lower":
-			return key{n.bounded(call.Args[0]), lower}
+			return n.key(call.Args[0], lower)
 		case "upper":
-			return key{n.bounded(call.Args[0]), upper}
+			return n.key(call.Args[0], upper)
 		}
 	}
-	return key{Expr: n.bounded(x)}
+	return n.key(x, nil)
+}
+
+func (n *Index) key(x expr.Expr, fold func(byte) byte) key {
+	if document, steps := partOf(x); steps > 0 {
+		n.Nodes += steps * stepNodes
+		return key{x, fold, document}
+	}
+	return key{Expr: n.bounded(x), fold: fold}
+}
+
+// partOf tells the column of jsonb into which an expression goes by constant names and places (->, ->>, #>, #>>), and in how many
+// steps; none where it is another one.
+func partOf(x expr.Expr) (document *expr.Column, steps int) {
+	for {
+		if c, ok := x.(*expr.Column); ok && c.Typ.Is(datum.JSONB) {
+			return c, steps
+		}
+		call, ok := x.(*expr.Call)
+		if !ok || len(call.Args) != 2 {
+			return nil, 0
+		}
+		step, constant := call.Args[1].(*expr.Const)
+		switch strings.TrimSuffix(call.Fn.Name, "_text") {
+		case "jsonb_object_field", "jsonb_array_element", "jsonb_extract_path":
+		default:
+			return nil, 0
+		}
+		if !constant {
+			return nil, 0
+		}
+		if x, steps = call.Args[0], steps+1; step.Value.Kind() == datum.KindArray {
+			steps += max(len(step.Value.Array().Elems)-1, 0)
+		}
+	}
 }
 
 // bounded returns an expression if its cost has a bound that is known before.
@@ -162,6 +201,9 @@ func (n *Index) AppendIncluded(dst []byte, env *expr.Env) []byte {
 
 // value computes what is put into a key, which may be cut; not known where it fails, or would cost too much.
 func (k *key) value(env *expr.Env) (v datum.Datum, known bool) {
+	if k.in != nil && len(env.Row[k.in.Index].Text()) > maxDocument {
+		return v, false
+	}
 	v, err := k.Eval(env)
 	switch {
 	case err != nil:

@@ -57,6 +57,8 @@ func TestKept(t *testing.T) {
 		{"gin", gin, false},
 		{"a system column", system, false},
 		{"jsonb", on(column(3)), false},
+		{"a text in jsonb", on(function(t, "jsonb_object_field_text", column(3), expr.NewConst(datum.NewText("a"), datum.Text))), true},
+		{"one whose name is in the row", on(function(t, "jsonb_object_field_text", column(3), column(0))), false},
 		{"a costly function", on(function(t, "md5", column(0))), false},
 		{"lower of one", on(function(t, "lower", function(t, "md5", column(0)))), false},
 	} {
@@ -77,9 +79,12 @@ func TestKeys(t *testing.T) {
 		return b
 	}
 	lower, upper := function(t, "lower", column(0)), function(t, "upper", column(0))
+	name := func(s string) expr.Expr { return expr.NewConst(datum.NewText(s), datum.Text) }
+	part := function(t, "jsonb_object_field_text", function(t, "jsonb_object_field", column(3), name("a")), name("b"))
+	null, _ := datum.AppendKey(nil, datum.Null, datum.Text)
 	for _, c := range []struct {
 		of   expr.Expr
-		s    string
+		s, j string
 		n    *apd.Decimal
 		want []byte
 	}{
@@ -89,8 +94,18 @@ func TestKeys(t *testing.T) {
 		{of: column(0), s: "É", want: text("É")},
 		{of: column(0), s: strings.Repeat("x", 2*MaxBytes), want: text(strings.Repeat("x", 2*MaxBytes))[:MaxBytes]},
 		{of: column(1), n: huge, want: []byte{Unknown}},
+		{of: part, j: `{"a": {"b": "x\"\nY"}}`, want: text("x\"\nY")},
+		{of: part, j: `{"a": {"b": [1.50, {"c": true}]}}`, want: text(`[1.50, {"c": true}]`)},
+		{of: part, j: `{"a": {"b": null}}`, want: null},
+		{of: part, j: `{"a": 1}`, want: null},
+		{of: part, want: null},
+		{of: function(t, "lower", part), j: `{"a": {"b": "Y"}}`, want: text("y")},
+		{of: part, j: `{"a": {"b": "x"}, "c": "` + strings.Repeat("x", maxDocument) + `"}`, want: []byte{Unknown}},
 	} {
 		row := []datum.Datum{datum.NewText(c.s), datum.Null, datum.Null, datum.Null}
+		if c.j != "" {
+			row[3] = datum.NewJSONB(c.j)
+		}
 		if c.n != nil {
 			row[1] = datum.NewNumeric(c.n)
 		}

@@ -112,7 +112,7 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 		return err
 	}
 	if !x.Global() && index.New(a.table, &x) == nil {
-		a.noteUnused(&x, "Data is kept for btree and hash indexes over columns, lower(), upper() and simple operators.")
+		a.noteUnused(&x, "Data is kept for btree and hash indexes over columns, lower(), upper(), texts in jsonb and simple operators.")
 	}
 	return a.addIndex(x)
 }
