@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -57,6 +58,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_function_identity_arguments": functionArguments,
 	"pg_get_function_result":             functionResult,
 	"pg_get_function_sqlbody":            always(datum.Null),
+	"pg_get_functiondef":                 functionDefinition,
 	"pg_get_indexdef":                    indexDefinition,
 	"pg_get_partition_constraintdef":     always(datum.Null),
 	"pg_get_partkeydef":                  always(datum.Null),
@@ -286,12 +288,15 @@ func (s *Source) bytesOf(tables []*catalog.Table) (datum.Datum, error) {
 
 // function is a row of pg_proc, as far as names need it.
 type function struct {
-	oid      uint32
-	name     string
-	args     []uint32
-	result   uint32
-	variadic bool
-	set      bool
+	oid        uint32
+	name       string
+	args       []uint32
+	result     uint32
+	variadic   bool
+	set        bool
+	aggregate  bool
+	strict     bool
+	volatility string // its first letter
 }
 
 type functionIndex struct {
@@ -307,6 +312,7 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 		f := &function{
 			oid: uint32(row[0].Int()), name: row[1].Text(), result: uint32(row[index["prorettype"]].Int()),
 			variadic: row[index["provariadic"]].Int() != 0, set: row[index["proretset"]].Bool(),
+			aggregate: row[index["prokind"]].Text() == "a", strict: row[index["proisstrict"]].Bool(), volatility: row[index["provolatile"]].Text(),
 		}
 		for _, t := range row[index["proargtypes"]].Array().Elems {
 			f.args = append(f.args, uint32(t.Int()))
@@ -315,7 +321,7 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 		x.byName[f.name] = append(x.byName[f.name], f)
 	}
 	for _, s := range extensionFunctions() {
-		f := &function{oid: s.ID, name: s.Name, result: s.Result.OID}
+		f := &function{oid: s.ID, name: s.Name, result: s.Result.OID, strict: s.Strict, volatility: s.Volatility.String()[:1]}
 		for _, t := range s.Args {
 			f.args = append(f.args, t.OID)
 		}
@@ -339,6 +345,29 @@ func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
 		names = names[:at] + "VARIADIC " + names[at:]
 	}
 	return text(names), nil
+}
+
+// functionDefinition is pg_get_functiondef. All functions are built in.
+func functionDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
+	f := functionByOID(oidOf(a[0]))
+	switch {
+	case f == nil:
+		return datum.Null, nil
+	case f.aggregate:
+		return datum.Null, pgerror.New(pgerror.WrongObjectType, "\"%s\" is an aggregate function", f.name)
+	}
+	schema := catalog.CatalogSchema
+	if d := s.Extension(expr.ExtensionOf(f.name)); d != nil && f.oid >= firstOwnFunction {
+		schema = d.Schema
+	}
+	traits := map[string]string{"i": " IMMUTABLE", "s": " STABLE"}[f.volatility] + " PARALLEL SAFE"
+	if f.strict {
+		traits += " STRICT"
+	}
+	args, _ := functionArguments(s, a)
+	result, _ := functionResult(s, a)
+	return text(fmt.Sprintf("CREATE OR REPLACE FUNCTION %s.%s(%s)\n RETURNS %s\n LANGUAGE internal\n%s\nAS $function$%s$function$\n",
+		expr.QuoteIdent(s.SchemaName(schema)), expr.QuoteIdent(f.name), args.Text(), result.Text(), traits, f.name)), nil
 }
 
 // vectorTypes is oidvectortypes.

@@ -11,3 +11,6 @@ SELECT pg_describe_object(classid, objid, 0) FROM pg_depend JOIN pg_proc p ON p.
 DROP EXTENSION pgcrypto, pg_trgm;
 DROP SCHEMA tools;
 \df
+\sf lower(text)
+\sf+ now
+\sf count()
