@@ -18,9 +18,6 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if err != nil {
 		return err
 	}
-	if domain != nil && len(domain.Checks) > 0 {
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a domain with conditions").At(x.Position())
-	}
 	c := &a.table.Columns[i]
 	if i >= len(a.base.Columns) {
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a column that the statement adds").At(x.Position())
@@ -34,8 +31,8 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a generated column").
 			WithDetail("Column %q is used by generated column %q.", c.Name, a.table.Columns[from[0]].Name)
 	}
-	if c.Generated != nil {
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a generated column").At(x.Position())
+	if c.Generated != nil && x.Expr != nil {
+		return pgerror.New("42611", "cannot specify USING when altering type of generated column").WithDetail("Column %q is a generated column.", c.Name)
 	}
 	if readers := a.binder.readersOf(a.base, i); len(readers) > 0 && c.Type != to {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
@@ -46,8 +43,11 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	stays := (x.Expr == nil || a.castsTo(x.Expr, c.Name, to)) && (c.Type == to || longerText(c.Type, to) || largerNumber(c.Type, to))
+	if domain != nil && len(domain.Checks) > 0 && (c.Domain == nil || c.Domain.Type() != domain.Type()) { // a row is tested when it is written
+		stays = false
+	}
 	if !stays {
-		if err := a.rewritable(i, to); err != nil {
+		if err := a.rewritable(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
 			return err
 		}
 		a.refill(i, value)
@@ -124,15 +124,17 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 	return expr.Fold(value)
 }
 
-// rewritable refuses to give a column other values where rows are known by them.
-func (a *alterer) rewritable(i int, to datum.Type) error {
-	refused := func(what string) error {
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE from %s to %s of a column of a %s", a.table.Columns[i].Type, to, what)
+// rewritable prepares for a column to get other values, or refuses that where rows refer to them. equal says that they equal the old ones.
+func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
+	for _, k := range a.table.ForeignKeys {
+		if !equal && k.Valid() && slices.Contains(k.Columns, i) {
+			a.plan.Validate = append(a.plan.Validate, k.OID)
+		}
 	}
 	switch {
-	case slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, i) }),
-		slices.ContainsFunc(a.binder.Config.Catalog.Referrers(a.base), func(r catalog.Referrer) bool { return slices.Contains(r.Key.To, i) }):
-		return refused("foreign key")
+	case !equal && slices.ContainsFunc(a.binder.Config.Catalog.Referrers(a.base), func(r catalog.Referrer) bool { return slices.Contains(r.Key.To, i) }):
+		return pgerror.NotSupported("ALTER COLUMN ... TYPE from %s to %s of a column that a foreign key refers to", a.table.Columns[i].Type, to).
+			WithHint("Drop the foreign key, and add it again afterwards.")
 	case slices.Contains(a.table.PrimaryKey, i):
 		if err := keyable(to); err != nil {
 			return err
@@ -142,30 +144,38 @@ func (a *alterer) rewritable(i int, to datum.Type) error {
 	return nil
 }
 
-// retypeDefault gives the default of a column its new type.
+// retypeDefault gives the default of a column its new type, or the expression that generates it.
 func retypeDefault(c *catalog.Column, to datum.Type) error {
+	d, what := &c.Default, "default"
+	if c.Generated != nil {
+		d, what = &c.Generated, "generation expression"
+	}
 	switch {
 	case c.Identity && !to.IsInteger():
 		return pgerror.New(pgerror.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
 	case c.Serial && !to.IsInteger():
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE %s of a serial column", to)
-	case c.Default == nil:
+	case *d == nil:
 		return nil
 	}
-	x, err := expr.Decode(c.Default.Expr)
+	x, err := expr.Decode((*d).Expr)
 	if err != nil {
 		return err
 	}
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
-		return pgerror.New(pgerror.DatatypeMismatch, "default for column %q cannot be cast automatically to type %s", c.Name, to.WithMod(-1))
+		return pgerror.New(pgerror.DatatypeMismatch, "%s for column %q cannot be cast automatically to type %s", what, c.Name, to.WithMod(-1))
 	}
 	if x, err = expr.Coerce(x, to, expr.Assignment); err == nil {
 		x, err = expr.Fold(x)
 	}
-	if err == nil {
-		c.Default = &catalog.Default{Text: c.Default.Text, Expr: expr.Append(nil, x)}
+	if err != nil {
+		return err
 	}
-	return err
+	if c.Generated != nil && (expr.VolatilityOf(x) != expr.Immutable || expr.NeedsSession(x)) {
+		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
+	}
+	*d = &catalog.Default{Text: (*d).Text, Expr: expr.Append(nil, x)}
+	return nil
 }
 
 // retypeKeys gives the column its new type in indexes and foreign keys. Entries of other values are made
