@@ -106,8 +106,7 @@ func (d *Draft) rebase(public *catalog.Snapshot) {
 			err = answer.request.Err
 		}
 		if err != nil || answer.busy {
-			d.fail(pgerror.New(pgerror.SerializationFailure, "what the transaction has changed of the schema was changed by another one").
-				WithDetail("The transaction did not take effect."))
+			d.fail(errDraftOvertaken())
 			break
 		}
 		for id := range d.own {
@@ -117,8 +116,31 @@ func (d *Draft) rebase(public *catalog.Snapshot) {
 		}
 		next = made
 	}
+	if d.public != nil && d.missesLabels(public, next) {
+		d.fail(errDraftOvertaken())
+	}
 	d.public = public
 	d.show(next)
+}
+
+func errDraftOvertaken() error {
+	return pgerror.New(pgerror.SerializationFailure, "what the transaction has changed of the schema was changed by another one").
+		WithDetail("The transaction did not take effect.")
+}
+
+// missesLabels reports whether rows could be left with a label that is gone. Who renames one rewrites the tables that he knows of: so
+// either others have made a table that the draft has not rewritten, or they have not known of the draft's.
+func (d *Draft) missesLabels(public, next *catalog.Snapshot) bool {
+	theirs, ours := public.Relabelled(d.public), next.Relabelled(public)
+	if len(theirs)+len(ours) == 0 {
+		return false
+	}
+	for id, t := range next.Tables {
+		if own := d.own[id] != nil; own && t.HoldsAny(theirs) || !own && t.HoldsAny(ours) {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *Draft) fail(err error) {

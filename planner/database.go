@@ -55,14 +55,19 @@ func (s *Session) findDatabase(ctx context.Context) error {
 	return nil
 }
 
-// checkUnused refuses to drop a database that somebody is in. FORCE ends their sessions.
+// checkUnused refuses to drop or to rename a database that others are in. FORCE ends their sessions.
 func (s *Session) checkUnused(tree ast.Statement) error {
-	drop, ok := tree.(*ast.DropDatabase)
-	if !ok || s.backend.deps.Catalog.Catalog().DatabaseNamed(drop.Name.Name) == nil {
-		return nil
+	name, force := "", false
+	switch t := tree.(type) {
+	case *ast.DropDatabase:
+		name, force = t.Name.Name, t.Force
+	case *ast.AlterDatabase:
+		if t.Rename != nil {
+			name = t.Name.Name
+		}
 	}
-	if s.start.Database == drop.Name.Name {
-		return pgerror.New(pgerror.ObjectInUse, "cannot drop the currently open database")
+	if name == "" || name == s.start.Database || s.backend.deps.Catalog.Catalog().DatabaseNamed(name) == nil { // what is wrong is told when it is bound
+		return nil
 	}
 	list, err := s.listActivity()
 	if err != nil {
@@ -70,17 +75,17 @@ func (s *Session) checkUnused(tree ast.Statement) error {
 	}
 	others := 0
 	for _, a := range list {
-		if a.Database != drop.Name.Name {
+		if a.Database != name {
 			continue
 		}
-		if others++; drop.Force {
+		if others++; force {
 			if _, err := s.signal(a.PID, true, 0); err != nil {
 				return err
 			}
 		}
 	}
-	if others > 0 && !drop.Force {
-		return pgerror.New(pgerror.ObjectInUse, "database \"%s\" is being accessed by other users", drop.Name.Name).
+	if others > 0 && !force {
+		return pgerror.New(pgerror.ObjectInUse, "database \"%s\" is being accessed by other users", name).
 			WithDetail("There are %d other sessions using the database.", others)
 	}
 	return nil

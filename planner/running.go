@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -138,6 +139,7 @@ func (r *running) startOnce(ctx context.Context) error {
 	if r.st.literals != nil {
 		params = r.st.literals
 	}
+	params = s.relabelled(params, p.Params)
 	settings := s.now.settings
 	if explains {
 		copied := *settings
@@ -179,6 +181,22 @@ func (r *running) startOnce(ctx context.Context) error {
 		r.result = &page{result: x}
 	}
 	return nil
+}
+
+// relabelled gives the values of enums among parameters the labels that they have now: one may have been renamed since they were read.
+func (s *Session) relabelled(params []datum.Datum, types []datum.Type) []datum.Datum {
+	for i, t := range types[:min(len(types), len(params))] {
+		if !t.OfUser() {
+			continue
+		}
+		if d := s.known().Type(t); d != nil && d.Enum != nil {
+			if v, other := d.Enum.Relabel(params[i]); other {
+				params = slices.Clone(params)
+				params[i] = v
+			}
+		}
+	}
+	return params
 }
 
 // again prepares for another start if an error asks for it; otherwise it returns

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,6 +56,51 @@ func (e *Enum) Insert(at int, label string) bool {
 // Find is the index of the value that has a label; -1 if there is none.
 func (e *Enum) Find(label string) int {
 	return slices.IndexFunc(e.Values, func(v EnumValue) bool { return v.Label == label })
+}
+
+// label is that of the value at a place; empty if there is none.
+func (e *Enum) label(place int64) string {
+	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.Place, place) }); found {
+		return e.Values[at].Label
+	}
+	return ""
+}
+
+// Relabel gives a value of the enum, or an array of them, the labels that they have now. It reports whether that is another one.
+func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
+	switch v.Kind() {
+	case datum.KindEnum:
+		if label := e.label(v.Place()); label != "" && label != v.Text() {
+			return datum.NewEnum(v.Place(), label), true
+		}
+	case datum.KindArray:
+		a := v.Array()
+		if slices.ContainsFunc(a.Elems, func(x datum.Datum) bool { _, other := e.Relabel(x); return other }) {
+			elems := make([]datum.Datum, len(a.Elems))
+			for i, x := range a.Elems {
+				elems[i], _ = e.Relabel(x)
+			}
+			return datum.NewArrayDims(a.Elem, a.Dims, elems), true
+		}
+	}
+	return v, false
+}
+
+// Relabelled are the enums of which a value has another label than it has in an older catalog.
+func (s *Snapshot) Relabelled(old *Snapshot) (list []object.OID) {
+	for id, d := range s.Definitions {
+		was := old.Definitions[id]
+		if d.Enum != nil && was != nil && was != d && was.Enum != nil &&
+			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.Place) != v.Label }) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// HoldsAny reports whether the table's rows have values of one of some enums.
+func (t *Table) HoldsAny(enums []object.OID) bool {
+	return !t.IsView() && slices.ContainsFunc(t.Columns, func(c Column) bool { return !c.Dropped && slices.Contains(enums, TypeNumber(c.Type)) })
 }
 
 // Number makes the number of a new definition of the class from one that nothing else has.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -61,12 +62,33 @@ func (c CheckOption) String() string { return [...]string{"none", "local", "casc
 // Query is the text of the view's query, in which names mean what they meant when it was written: those of tables by
 // View.Names. quote writes a name.
 func (v *View) Query(s *Snapshot, quote func(string) string) string {
-	return v.text(func(u NameUse) string {
-		if d := u.typeIn(s); d != nil {
-			return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
+	return v.text(func(u NameUse) string { return u.inQuery(s, quote) })
+}
+
+func (u NameUse) inQuery(s *Snapshot, quote func(string) string) string {
+	if d := u.typeIn(s); d != nil {
+		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
+	}
+	return cmp.Or(u.Function, u.Text)
+}
+
+// Replace replaces a piece of Query that has no names, and begins at a character (from 1); false where it does not stand there.
+func (v *View) Replace(s *Snapshot, quote func(string) string, at int, old, new string) bool {
+	for i, part := range v.Text {
+		chars := []rune(part)
+		if 1 <= at && at <= len(chars) {
+			rest, found := strings.CutPrefix(string(chars[at-1:]), old)
+			if found {
+				v.Text = slices.Clone(v.Text)
+				v.Text[i] = string(chars[:at-1]) + new + rest
+			}
+			return found
 		}
-		return cmp.Or(u.Function, u.Text)
-	})
+		if at -= len(chars); i < len(v.Uses) {
+			at -= utf8.RuneCountInString(v.Uses[i].inQuery(s, quote))
+		}
+	}
+	return false
 }
 
 // typeIn is the type that the place names; nil if it names none.

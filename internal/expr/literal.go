@@ -13,6 +13,7 @@ type Literals struct {
 	format   *datum.Format
 	timeless datum.Format // format without a clock, and without the catalog
 	readNow  bool
+	tell     func(datum.Datum, datum.Type) // may be nil
 }
 
 // NewLiterals reads literals with a format, which may be nil.
@@ -30,6 +31,12 @@ func (l *Literals) String(text string) *Const {
 	return &Const{Value: datum.NewText(text), Typ: datum.Unknown, literals: l}
 }
 
+// Telling returns literals that are read alike, and tell what they are read as.
+func (l Literals) Telling(tell func(datum.Datum, datum.Type)) *Literals {
+	l.tell = tell
+	return &l
+}
+
 // ReadNow reports whether the value of a literal holds for now alone: 'now' and 'today', or a name
 // as regclass.
 func (l *Literals) ReadNow() bool { return l.readNow }
@@ -45,6 +52,9 @@ func (e *Const) read(to datum.Type, explicit bool) (Expr, error) {
 	}
 	if to.Mod < 0 {
 		to = base(to)
+	}
+	if l := e.literals; l != nil && l.tell != nil {
+		l.tell(v, to)
 	}
 	return &Const{Value: v, Typ: to}, nil
 }

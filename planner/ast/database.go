@@ -8,11 +8,12 @@ type CreateDatabase struct {
 	Owner *RoleName // nil: who executes it
 }
 
-// AlterDatabase is ALTER DATABASE <name> OWNER TO <role>.
+// AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, or RENAME TO <name>.
 type AlterDatabase struct {
 	Pos
-	Name  Ident
-	Owner RoleName
+	Name   Ident
+	Owner  RoleName
+	Rename *Ident
 }
 
 // DropDatabase is DROP DATABASE [IF EXISTS] <name> [[WITH] (FORCE)].

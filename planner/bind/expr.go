@@ -219,6 +219,9 @@ func (b *Binder) literal(l *ast.Literal) (expr.Expr, error) {
 	case ast.Bool:
 		return expr.NewBool(l.Text == "true"), nil
 	case ast.String:
+		if n := b.naming; n != nil && n.literal != nil {
+			return b.literals.Telling(func(v datum.Datum, t datum.Type) { n.literal(l, v, t) }).String(l.Text), nil
+		}
 		return b.literals.String(l.Text), nil
 	case ast.Integer:
 		if n, err := strconv.ParseInt(l.Text, 10, 64); err == nil {

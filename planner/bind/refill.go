@@ -18,22 +18,24 @@ type NewValue struct {
 	Value  expr.Expr // nil: of the sequence
 }
 
-// Refill plans the UPDATE of all rows of a table that was altered.
-func Refill(ctx context.Context, c Config, t *catalog.Table, set []NewValue) (*plan.Plan, error) {
+// Refill plans the UPDATE of those rows of a table that was altered for which a condition holds; nil: of all.
+func Refill(ctx context.Context, c Config, t *catalog.Table, set []NewValue, where expr.Expr) (*plan.Plan, error) {
 	b := New(ctx, c)
 	b.Use(t)
 	m := &modification{binder: b, target: &written{}, kind: command.Update, table: &logical.Table{Table: t}}
 	m.table.Base = b.optimizer.Columns(len(t.Columns) + len(catalog.SystemColumns))
+	own := func(i int) int { return m.table.Base + i }
+	var err error
+	if m.where, err = expr.MapColumns(where, own); err != nil {
+		return nil, err
+	}
 	row := &assigner{binder: b, table: t}
 	for _, n := range set {
 		s := assigned{Assignment: command.Assignment{Column: n.Column}, serial: n.Value == nil}
 		if s.serial {
 			s.Value = expr.NewConst(expr.NewNull().Value, t.Columns[n.Column].Type)
-		} else {
-			var err error
-			if s.Value, err = expr.MapColumns(n.Value, func(i int) int { return m.table.Base + i }); err != nil {
-				return nil, err
-			}
+		} else if s.Value, err = expr.MapColumns(n.Value, own); err != nil {
+			return nil, err
 		}
 		row.set = append(row.set, s)
 	}

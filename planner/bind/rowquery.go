@@ -27,6 +27,8 @@ type naming struct {
 	noting bool
 	tables []catalog.NamedTable // see catalog.Condition.Names
 	edits  []edit               // of the text of a view's query
+	// literal is told what each quoted literal is read as; nil as a rule.
+	literal func(*ast.Literal, datum.Datum, datum.Type)
 }
 
 // noting begins a condition on the rows of a table.

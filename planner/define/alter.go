@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -183,8 +184,9 @@ type alterer struct {
 	changed bool
 	replace bool // the placement has to be checked again
 	placed  bool // the placement was changed
-	// refilled are columns that all rows get new values of.
-	refilled []bind.NewValue
+	// refilled are columns that all rows get new values of, or those for which refilledRows holds.
+	refilled     []bind.NewValue
+	refilledRows expr.Expr
 	// definitions are sequences that change with the table.
 	definitions []catalog.Definition
 }

@@ -38,13 +38,16 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}, nil
 }
 
-// alterDatabase binds ALTER DATABASE ... OWNER TO.
+// alterDatabase binds ALTER DATABASE ... OWNER TO and RENAME TO.
 func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 	oid, err := b.databaseNamed(s.Name.Name)
 	if err != nil {
 		return nil, err
 	}
 	b.NeedOwner(oid, catalog.DatabaseClass)
+	if s.Rename != nil {
+		return b.renameDatabase(s.Name.Name, s.Rename.Name)
+	}
 	change, err := b.newOwner(oid, catalog.DatabaseClass, s.Owner)
 	if err != nil {
 		return nil, err
@@ -53,6 +56,36 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to change owner of database")
 	}
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: change}, nil
+}
+
+func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
+	snap := b.Config.Catalog
+	switch self := snap.Actor(b.Config.Role); {
+	case !self.Superuser && !self.CreateDB:
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to rename database")
+	case to == b.Config.Database || snap.DatabaseNamed(to) != nil:
+		return nil, pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", to)
+	case from == b.Config.Database || snap.DatabaseNamed(from) == nil:
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "current database cannot be renamed")
+	}
+	next := *snap.DatabaseNamed(from)
+	next.Name = to
+	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}, Settings: b.moveSettings(from, to)}
+	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
+}
+
+// moveSettings takes the settings from the name of a database, and gives them to another unless that is empty.
+func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange) {
+	for _, s := range b.Config.Catalog.Settings {
+		if s.Database != from {
+			continue
+		}
+		changes = append(changes, catalog.SettingChange{Setting: s, Remove: true})
+		if s.Database = to; to != "" {
+			changes = append(changes, catalog.SettingChange{Setting: s})
+		}
+	}
+	return changes
 }
 
 // dropDatabase binds DROP DATABASE, which drops all that is in it.
@@ -79,7 +112,8 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	}
 	p, err := d.plan("DROP DATABASE", true)
 	if err == nil {
-		p.Root.(*plan.Drop).Notices = nil // all goes; that needs no list
+		root := p.Root.(*plan.Drop)
+		root.Settings, root.Notices = b.moveSettings(name, ""), nil // all goes; that needs no list
 	}
 	return p, err
 }

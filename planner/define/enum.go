@@ -1,8 +1,6 @@
 package define
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -117,7 +115,8 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	case old.Enum == nil:
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s is not an enum", old.Name)
 	case s.From != nil:
-		err = b.renameValue(&next, *s.From, *s.To)
+		p.Root, err = b.renameValue(next, *s.From, *s.To)
+		return p, err
 	default:
 		values := *old.Enum
 		next.Enum = &values
@@ -157,31 +156,6 @@ func addValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
 			WithHint("Make a new type, and ALTER COLUMN ... TYPE.")
 	}
 	return nil, nil
-}
-
-// renameValue gives a value of an enum another label. Rows hold the labels of their values.
-func (b *binder) renameValue(d *catalog.Definition, from, to string) error {
-	if err := checkLabel(to); err != nil {
-		return err
-	}
-	at := d.Enum.Find(from)
-	switch {
-	case at < 0:
-		return pgerror.New(pgerror.InvalidParameterValue, "%q is not an existing enum label", from)
-	case d.Enum.Find(to) >= 0:
-		return pgerror.New(pgerror.DuplicateObject, "enum label %q already exists", to)
-	}
-	for _, t := range b.Config.Catalog.Tables {
-		if slices.ContainsFunc(t.Columns, func(c catalog.Column) bool {
-			return !c.Dropped && b.Config.Catalog.Type(c.Type) == b.Config.Catalog.Definitions[d.OID]
-		}) {
-			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE while a table has a column of the type").
-				WithHint("Add a value, and update the rows of table %q.", t.Name)
-		}
-	}
-	d.Enum = &catalog.Enum{Values: slices.Clone(d.Enum.Values)}
-	d.Enum.Values[at].Label = to
-	return nil
 }
 
 // dropType binds DROP TYPE.

@@ -37,7 +37,7 @@ func (a *alterer) overOldRow(x expr.Expr) (expr.Expr, error) {
 // refilling returns what plans the statement that gives all rows their new values. Where their keys change, an
 // empty table takes the place of the old one, and they are inserted into it.
 func (a *alterer) refilling() func(ctx context.Context, t, old *catalog.Table) (*plan.Plan, error) {
-	config, set := a.binder.Config, a.refilled
+	config, set, where := a.binder.Config, a.refilled, a.refilledRows
 	switch {
 	case a.plan.Spec.Rekeyed:
 		return func(ctx context.Context, t, old *catalog.Table) (*plan.Plan, error) {
@@ -45,7 +45,7 @@ func (a *alterer) refilling() func(ctx context.Context, t, old *catalog.Table) (
 		}
 	case len(set) > 0:
 		return func(ctx context.Context, t, _ *catalog.Table) (*plan.Plan, error) {
-			return bind.Refill(ctx, config, t, set)
+			return bind.Refill(ctx, config, t, set, where)
 		}
 	}
 	return nil

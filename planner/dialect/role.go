@@ -81,7 +81,7 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 	return a, nil
 }
 
-// alterDatabase reads ALTER DATABASE ... SET and RESET; what else can be altered ssmr does not have.
+// alterDatabase reads ALTER DATABASE ... SET, RESET, OWNER and RENAME; what else can be altered ssmr does not have.
 func (p *parser) alterDatabase() (ast.Statement, error) {
 	start := p.i
 	a := &ast.AlterSettings{Pos: p.pos(), OfDatabase: true}
@@ -97,9 +97,9 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 		owner, err := p.roleName()
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Owner: owner}, err
 	}
-	if p.atWord("rename") {
-		p.i = len(p.toks) - 1
-		return &ast.Unsupported{Pos: a.Pos, What: "ALTER DATABASE ... RENAME"}, nil
+	if p.words("rename", "to") {
+		to, err := p.colID()
+		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Rename: &to}, err
 	}
 	p.i = start
 	return p.otherObject("ALTER")

@@ -30,3 +30,11 @@ func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 	}
 	return e.changed(ctx, e.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
 }
+
+// changeSettings changes what sessions of a database begin with.
+func (e *Execution) changeSettings(ctx context.Context, changes []catalog.SettingChange) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	return e.changed(ctx, e.schema().ChangeRoles(ctx, catalog.RoleChange{Settings: changes}))
+}

@@ -143,9 +143,9 @@ func (e *Execution) prepare() {
 func changesMore(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.Drop:
-		return len(r.Altered) > 0
+		return len(r.Altered)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
-		return r.CreatesDatabase() || len(r.Altered) > 0
+		return r.Atomic || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
 		return r.Atomic || !r.Drop.None() || len(r.Altered) > 0 || r.Refill != nil || !r.None && (len(r.Definitions.Set) > 0 || r.Spec.Verifies() && !builds(r.Spec.Table))
 	}

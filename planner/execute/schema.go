@@ -97,6 +97,9 @@ func (e *Execution) drop(ctx context.Context, d *plan.Drop) error {
 	if err := e.alterAll(ctx, d.Altered); err != nil {
 		return err
 	}
+	if err := e.changeSettings(ctx, d.Settings); err != nil {
+		return err
+	}
 	if err := e.remove(ctx, d.Spec); err != nil {
 		return err
 	}
@@ -148,6 +151,14 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		if err := e.refuseObjects(ctx, t, change.Violations); err != nil {
 			return err
 		}
+	}
+	for _, a := range c.Rewritten {
+		if err := e.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
+	if err := e.changeSettings(ctx, c.Settings); err != nil {
+		return err
 	}
 	if len(c.Change.Set) > 0 {
 		if err := e.changed(ctx, e.schema().ChangeDefinitions(ctx, c.Change)); err != nil {

@@ -143,11 +143,14 @@ func pgDbRoleSetting(r *rows) {
 	seen := make(map[owner]bool)
 	for _, set := range r.Snapshot.Settings {
 		o := owner{set.Role, set.Database}
-		if seen[o] || o.database != "" && o.database != r.Database {
+		other := r.DatabaseNamed(o.database)
+		if seen[o] || o.database != "" && o.database != r.Database && other == nil {
 			continue
 		}
 		seen[o] = true
-		if o.database != "" {
+		if other != nil {
+			r.set("setdatabase", integer(other.OID))
+		} else if o.database != "" {
 			r.set("setdatabase", integer(r.DatabaseOID()))
 		}
 		r.set("setrole", integer(o.role))

@@ -25,6 +25,8 @@ type Drop struct {
 	Spec catalog.Drop
 	// Altered are tables that change with it, before: their policies lose roles.
 	Altered []catalog.Change
+	// Settings are those of a database, which go with it.
+	Settings []catalog.SettingChange
 	// Notices are told to the client when it is done: what goes with what was named, and what IF
 	// EXISTS excuses.
 	Notices []Notice
@@ -82,9 +84,13 @@ type AlterTable struct {
 
 // ChangeDefinitions makes or replaces sequences and their like.
 type ChangeDefinitions struct {
-	Change  catalog.DefinitionChange
-	Altered []AlteredTable // that change with it, before
-	Notices []Notice
+	// Atomic says that the statement has to be a transaction.
+	Atomic    bool
+	Change    catalog.DefinitionChange
+	Altered   []AlteredTable          // that change with it, before
+	Rewritten []*AlterTable           // whose rows may change, too
+	Settings  []catalog.SettingChange // of a database, which follow its name
+	Notices   []Notice
 }
 
 // AlteredTable is a change of a table, and what none of its objects may be then.

@@ -1,0 +1,259 @@
+package define
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// relabeller is ALTER TYPE ... RENAME VALUE. A value of an enum carries its label, so all that holds the value is written anew: rows,
+// the expressions of tables and domains, and the texts of views.
+type relabeller struct {
+	*binder
+	enum     *catalog.Definition // as it will be
+	old, new *expr.Const         // which are equal
+	found    bool                // the value was met
+}
+
+// renameValue gives a value of an enum another label.
+func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.ChangeDefinitions, error) {
+	if err := checkLabel(to); err != nil {
+		return nil, err
+	}
+	at := d.Enum.Find(from)
+	switch {
+	case at < 0:
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "%q is not an existing enum label", from)
+	case d.Enum.Find(to) >= 0:
+		return nil, pgerror.New(pgerror.DuplicateObject, "enum label %q already exists", to)
+	}
+	d.Enum = &catalog.Enum{Values: slices.Clone(d.Enum.Values)}
+	d.Enum.Values[at].Label = to
+	place, typ := d.Enum.Values[at].Place, datum.Type{OID: uint32(d.OID), Mod: -1}
+	r := &relabeller{binder: b, enum: &d, old: expr.NewConst(datum.NewEnum(place, from), typ), new: expr.NewConst(datum.NewEnum(place, to), typ)}
+
+	out := &plan.ChangeDefinitions{Atomic: true, Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}}
+	snap := b.Config.Catalog
+	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+		if err := r.domain(*snap.Definitions[id], &out.Change); err != nil {
+			return nil, err
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Tables)) {
+		if t := snap.Tables[id]; snap.SchemaByID(t.Schema) != nil { // of this database
+			if err := r.table(t, out); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return out, nil
+}
+
+// domain adds a definition to the change if it is a domain that has the value.
+func (r *relabeller) domain(d catalog.Definition, change *catalog.DefinitionChange) error {
+	if d.Domain == nil {
+		return nil
+	}
+	next := *d.Domain
+	r.found = false
+	err := cmp.Or(r.Interrupted(), r.inDefault(&next.Default), r.inChecks(&next.Checks))
+	if d.Domain = &next; r.found {
+		change.Set = append(change.Set, d)
+	}
+	return err
+}
+
+// table adds the change of a table that may have the value.
+func (r *relabeller) table(t *catalog.Table, out *plan.ChangeDefinitions) error {
+	a := newAlterer(r.binder, t)
+	r.found = false
+	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a.table), r.rows(a)); err != nil || !r.found {
+		return err
+	}
+	r.Use(t)
+	a.changed, out.Rewritten = true, append(out.Rewritten, a.plan)
+	return a.finish(r.Context)
+}
+
+// holds reports whether a type is the enum, or that of its arrays.
+func (r *relabeller) holds(t datum.Type) bool { return catalog.TypeNumber(t) == r.enum.OID }
+
+// rows has those rows written anew that have the value.
+func (r *relabeller) rows(a *alterer) error {
+	if a.table.IsView() {
+		return nil
+	}
+	var has []expr.Expr
+	for i, c := range a.table.Columns {
+		if c.Dropped || !r.holds(c.Type) {
+			continue
+		}
+		test, value, err := r.replacement(expr.NewColumn(i, c.Type, c.Name))
+		if err != nil {
+			return err
+		}
+		r.found, has = true, append(has, test)
+		a.refill(i, value)
+		if slices.Contains(a.table.PrimaryKey, i) {
+			a.reinsert()
+		}
+		for n := range a.table.Indexes {
+			if x := &a.table.Indexes[n]; x.Global() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.holds(k.Type) }) {
+				x.Entries, x.Building = 0, true
+			}
+		}
+	}
+	var err error
+	if len(has) > 0 {
+		a.refilledRows, err = expr.NewOr(has...)
+	}
+	return err
+}
+
+// replacement makes the test whether a column has the value, and what the column is with the new label.
+func (r *relabeller) replacement(column expr.Expr) (has, value expr.Expr, err error) {
+	if column.Type().IsArray() {
+		if has, err = expr.NewAnyAll(r.old, "=", column, false); err == nil {
+			value, err = expr.NewFunction("array_replace", column, r.old, r.new)
+		}
+		return has, value, err
+	}
+	if has, err = expr.NewOperator("=", column, r.old); err == nil {
+		value, err = expr.NewCase(nil, []expr.When{{Cond: has, Then: r.new}}, column)
+	}
+	return has, value, err
+}
+
+func (r *relabeller) columns(t *catalog.Table) error {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Dropped {
+			continue
+		}
+		err := cmp.Or(r.inDefault(&c.Default), r.inDefault(&c.Generated))
+		if c.Domain != nil {
+			domain := *c.Domain
+			c.Domain, err = &domain, cmp.Or(err, r.inChecks(&domain.Checks))
+		}
+		if c.Missing != nil && r.holds(c.Type) && err == nil {
+			var v datum.Datum
+			v, _, err = datum.DecodeDatum(c.Missing)
+			v, _ = r.enum.Enum.Relabel(v)
+			c.Missing = datum.AppendDatum(nil, v)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *relabeller) indexes(t *catalog.Table) error {
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		x.Keys = slices.Clone(x.Keys)
+		for n := range x.Keys {
+			k, was := &x.Keys[n], x.Keys[n].Value
+			if err := r.inCondition(&k.Value); err != nil {
+				return err
+			}
+			if k.Value != was && r.holds(k.Type) { // partitions would not find the entries that rows have
+				return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a value that a key of index %q computes", x.Name).
+					WithHint("Drop the index, and create it again afterwards.")
+			}
+		}
+		if err := r.inCondition(&x.Where); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *relabeller) policies(a *alterer) error {
+	return a.conditions(func(p *catalog.RowPolicy, c **catalog.Condition) error {
+		if (*c).Names == nil {
+			return r.inCondition(c)
+		}
+		if strings.Contains((*c).Text, expr.QuoteLiteral(r.old.Value.Text())) {
+			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that policy %q has beside a subquery", p.Name).
+				WithHint("Drop the policy, and create it again afterwards.")
+		}
+		return nil
+	})
+}
+
+func (r *relabeller) view(t *catalog.Table) error {
+	if t.View == nil {
+		return nil
+	}
+	v, err := bind.RelabelView(r.Context, r.Config, t, r.enum, r.old.Value.Text())
+	if v != nil {
+		t.View, r.found = v, true
+	}
+	return err
+}
+
+func (r *relabeller) inDefault(d **catalog.Default) error {
+	if *d == nil {
+		return nil
+	}
+	next := **d
+	*d = &next
+	_, err := r.inExpression(&next.Text, &next.Expr)
+	return err
+}
+
+func (r *relabeller) inCondition(c **catalog.Condition) error {
+	if *c == nil {
+		return nil
+	}
+	next := **c
+	changed, err := r.inExpression(&next.Text, &next.Expr)
+	if changed {
+		*c = &next
+	}
+	return err
+}
+
+func (r *relabeller) inChecks(list *[]catalog.Check) error {
+	*list = slices.Clone(*list)
+	for i := range *list {
+		if _, err := r.inExpression(&(*list)[i].Text, &(*list)[i].Expr); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inExpression gives the constants of an encoded expression the new label.
+func (r *relabeller) inExpression(text *string, encoded *[]byte) (changed bool, err error) {
+	if len(*encoded) == 0 {
+		return false, nil
+	}
+	x, err := expr.Decode(*encoded)
+	if err != nil {
+		return false, err
+	}
+	x, err = expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
+		if c, ok := e.(*expr.Const); ok && r.holds(c.Typ) {
+			if v, other := r.enum.Enum.Relabel(c.Value); other {
+				e, changed = expr.NewConst(v, c.Typ), true
+			}
+		}
+		return e, nil
+	})
+	if err != nil || !changed {
+		return false, err
+	}
+	r.found, *text = true, expr.Format(x)
+	*encoded, err = bind.Stored(x)
+	return true, err
+}

@@ -1,0 +1,61 @@
+package drivers
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// TestRenamedLabelsAndOthers holds that no row keeps the old label of a value, whatever others do while it is renamed.
+func TestRenamedLabelsAndOthers(t *testing.T) {
+	changer, other := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeDescribeExec)
+	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
+	must(t, changer, "CREATE TABLE go_phases (p go_phase)")
+	refused := func(conn *pgx.Conn) {
+		t.Helper()
+		_, err := conn.Exec(limited(t), "COMMIT")
+		if e := failure(t, err); e.Code != "40001" {
+			t.Errorf("COMMIT: %v", e)
+		}
+	}
+
+	must(t, changer, "BEGIN") // a table that the renaming has not known of
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+	must(t, other, "CREATE TABLE go_early AS SELECT 'a'::go_phase")
+	refused(changer)
+
+	must(t, other, "BEGIN") // and one that is committed behind it
+	must(t, other, "CREATE TABLE go_late AS SELECT 'a'::go_phase")
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+	refused(other)
+
+	wire := other.PgConn().Frontend() // a parameter that was read before
+	exchange := func(last pgproto3.BackendMessage, messages ...pgproto3.FrontendMessage) {
+		t.Helper()
+		for _, m := range messages {
+			wire.Send(m)
+		}
+		for err := wire.Flush(); ; {
+			var m pgproto3.BackendMessage
+			if err == nil {
+				m, err = other.PgConn().ReceiveMessage(limited(t))
+			}
+			if _, failed := m.(*pgproto3.ErrorResponse); failed || err != nil {
+				t.Fatal(m, err)
+			}
+			if reflect.TypeOf(m) == reflect.TypeOf(last) {
+				return
+			}
+		}
+	}
+	exchange(&pgproto3.BindComplete{}, &pgproto3.Parse{Query: "INSERT INTO go_phases VALUES ($1)"}, &pgproto3.Bind{Parameters: [][]byte{[]byte("b")}}, &pgproto3.Flush{})
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'b' TO 'c'")
+	exchange(&pgproto3.ReadyForQuery{}, &pgproto3.Execute{}, &pgproto3.Sync{})
+
+	var labels string
+	if err := changer.QueryRow(limited(t), "SELECT string_agg(p::text, ' ') FROM (TABLE go_phases UNION ALL TABLE go_early) x").Scan(&labels); err != nil || labels != "c c" {
+		t.Errorf("the rows have the labels %q; %v", labels, err)
+	}
+}
