@@ -352,6 +352,21 @@ func TestReadStale(t *testing.T) {
 	c.net.split(follower.id, false)
 }
 
+// A hand-over to a follower that never gets all entries leaves the lease: nobody was told to take over.
+func TestLeaseOutlastsFailedHandOver(t *testing.T) {
+	c := newLastingTrio(t, nil)
+	c.add("x 1")
+	g := c.leader().group
+	absent := c.follower()
+	c.net.split(absent.id, true)
+	c.add("x 1")
+	term := g.raft.CurrentTerm()
+	if err := g.TransferLeadership(t.Context(), absent.id); err == nil {
+		t.Fatal("the leadership went to a follower that is cut off")
+	}
+	c.wait("the lease", func() bool { return g.lease.holds(term) })
+}
+
 // A replica is fresh under a new leader, too, before that has been given anything to write.
 func TestReadStaleAfterAnElection(t *testing.T) {
 	c := newLastingTrio(t, nil)

@@ -188,12 +188,12 @@ func (g *Group) Leader() object.NodeID { return g.raftLeader() }
 func (g *Group) IsLeader() bool { return g.role.Load().Leading && g.raft.State() == raft.Leader }
 
 // TransferLeadership hands the leadership to another node, or to the one that is
-// furthest where to is empty. It does nothing if this replica does not lead.
+// furthest where to is empty. It does nothing if this replica does not lead. The lease stands until the other has all
+// entries and is told to take over.
 func (g *Group) TransferLeadership(ctx context.Context, to object.NodeID) error {
 	if g.raft.State() != raft.Leader {
 		return nil
 	}
-	g.lease.yield(g.raft.CurrentTerm())
 	if to == "" {
 		return g.await(ctx, g.raft.LeadershipTransfer())
 	}
