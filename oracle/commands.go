@@ -306,13 +306,18 @@ func (c *assign) append(dst []byte) []byte {
 	return appendOrigins(appendAssignments(dst, c.items), c.items)
 }
 
-func hasOrigin(a catalog.Assignment) bool { return a.Origin != catalog.Origin{} }
+func hasOrigin(a catalog.Assignment) bool { return a.Origin != catalog.Origin{} || a.Was != "" }
 
-// appendOrigins encodes the origins of assignments.
+// appendOrigins encodes the origins of assignments, and behind them the ids that the objects have had, if any has. It ends a message.
 func appendOrigins(dst []byte, items []catalog.Assignment) []byte {
 	var t texts
 	for i := range items {
 		dst = t.appendOrigin(dst, &items[i].Origin)
+	}
+	if slices.ContainsFunc(items, func(a catalog.Assignment) bool { return a.Was != "" }) {
+		for i := range items {
+			dst = appendString(dst, items[i].Was)
+		}
 	}
 	return dst
 }
@@ -321,6 +326,11 @@ func (d *decoder) origins(items []catalog.Assignment) {
 	t := textDecoder{decoder: d}
 	for i := range items {
 		items[i].Origin = t.origin()
+	}
+	if len(d.b) > 0 {
+		for i := range items {
+			items[i].Was = d.id()
+		}
 	}
 }
 

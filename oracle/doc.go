@@ -81,6 +81,8 @@
 // beside it; texts are cut at 200 bytes. All of it goes with the entry: when the object is
 // released, or comes home to where its static table has it without a pin.
 //
+// An object that gets another id (catalog.Assignment.Was) takes its history and its pin along, unless that id has an entry.
+//
 // A pin is a part of the entry. Whoever pins or unpins an object (catalog.PinMode) waits for
 // a move of it that is under way with another mode. A static object that is pinned at its
 // home has an entry there, which all nodes hear of, so that a delete releases it. One that is

@@ -121,8 +121,31 @@ func (t *tx) firstLocation(c *assign, item *catalog.Assignment, version object.L
 	r := residence{Location: object.Location{Partition: item.Partition, Version: version}}
 	r.known = c.at != 0 || item.Origin != catalog.Origin{}
 	r.newest = catalog.Placed{At: fromMicro(c.at), To: item.Partition, Origin: item.Origin}
+	if item.Was != "" && item.Was.Table() == item.ID.Table() {
+		t.inherit(item, &r)
+	}
 	t.setResidence(item.ID, &r)
 	return r.Location
+}
+
+// inherit gives the first entry of an id the history of the id that its object has had, and that one's place where it is pinned.
+func (t *tx) inherit(item *catalog.Assignment, r *residence) {
+	was := t.residence(item.Was)
+	if !was.known {
+		return
+	}
+	arrival := r.newest
+	if past := t.past(item.Was, &was); len(past) > 0 {
+		t.b.Set(t.key(keyPast, item.ID), appendPast(nil, past))
+		r.past = true
+	}
+	r.newest, r.known = was.newest, true
+	if was.Partition == item.Partition || was.pinned() && t.allowed(t.assignable(item.ID.Table()), was.Partition) {
+		r.Partition = was.Partition
+		return
+	}
+	arrival.From = was.Partition
+	t.place(item.ID, r, &arrival)
 }
 
 // adopt gives objects that are where the static rule put them entries, because

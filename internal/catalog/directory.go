@@ -24,6 +24,9 @@ type Assignment struct {
 	ID        object.ID
 	Partition object.PartitionID
 	Origin    Origin
+	// Was is the id that the object has had, in the same table; empty: it is new. It keeps that one's history, and where that is pinned
+	// its pin and its partition, whatever Partition says.
+	Was object.ID
 }
 
 // PinMode says what a MoveRequest means to objects that are pinned: whom a user has

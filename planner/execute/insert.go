@@ -31,6 +31,8 @@ type insertion struct {
 	values    []datum.Datum // of the last row, unless wide
 	chosen    []choice      // by rank; nil: the policy was not asked
 	notice    string        // why the fall-back has chosen
+	// former has, by rank, what rows were that get other keys; nil: they are new.
+	former []formerRow
 	// together has, by group, the rank of the row that the policy is asked about for all of it.
 	together map[object.ID]int
 	// loading has the rows that were made before those in made; nil: they cannot go to disk, and inMemory may say why.

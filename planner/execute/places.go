@@ -38,6 +38,9 @@ func (in *insertion) assignPlaces(ctx context.Context, count int, which func(*it
 		for n, i := range at {
 			c := &in.chosen[in.items[i].rank]
 			assignments[n] = catalog.Assignment{ID: ids[n], Partition: c.part, Origin: *c.origin}
+			if in.former != nil {
+				assignments[n].Was = in.former[in.items[i].rank].id
+			}
 		}
 		return assignments, at, nil
 	})
@@ -144,6 +147,9 @@ func (in *insertion) choose(ctx context.Context, at []int) error {
 		ranks = append(ranks, rank)
 		request.Rows = append(request.Rows, in.made[rank].Values)
 		request.Homes = append(request.Homes, home)
+		if in.former != nil {
+			request.Current, request.Bytes = append(request.Current, in.former[rank].part), append(request.Bytes, int64(len(in.made[rank].Row)))
+		}
 	}
 	defer func() {
 		for ; len(same) > 0; same = same[2:] {

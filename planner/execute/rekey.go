@@ -13,7 +13,14 @@ import (
 )
 
 // A row is known by its primary key, and lives where that says. One that gets another key is deleted and
-// created in the same transaction.
+// created in the same transaction. Where it has a directory entry of its own, its policy is told where it lives, and the oracle gives
+// the new id the old one's history and pin.
+
+// formerRow is what a row was before it got another key.
+type formerRow struct {
+	id   object.ID
+	part object.PartitionID
+}
 
 // rekeyed are the rows that an UPDATE gives other keys.
 type rekeyed struct {
@@ -68,6 +75,14 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 		return err
 	}
 	in := &insertion{e: e, n: &plan.Insert{Table: t}, made: r.made}
+	if !t.Placement.Static && !t.Grouped() {
+		in.former = make([]formerRow, len(r.made))
+		for i := range w.items {
+			it := &w.items[i]
+			in.former[it.rank] = formerRow{it.ID, it.part}
+			e.tx.heirs = append(e.tx.heirs, r.made[it.rank].ID)
+		}
+	}
 	return in.create(ctx, nil)
 }
 

@@ -79,6 +79,7 @@ type Transaction struct {
 	savedModes    []constraintModes // for each savepoint
 
 	loads loads
+	heirs []object.ID // new ids of rows, which may have got pins
 
 	touches []Touch     // for Trace
 	held    memory.Hold // of print
@@ -130,6 +131,10 @@ func (t *Transaction) end() {
 		t.snapshot = nil
 	}
 	t.Unlock()
+	if len(t.heirs) > 0 { // the oracle keeps those that exist
+		t.x.deps.Directory.Release(t.heirs)
+		t.heirs = nil
+	}
 	t.print, t.touches = footprint.New(t.opts.MaxBytes), nil
 	t.deferred, t.deferredBytes = nil, 0
 	t.loads.close()
