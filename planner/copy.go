@@ -213,8 +213,9 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		return session.Completion{}, err
 	}
 	c := r.plan.Copy
-	writing := r.writing(ctx)
-	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: &valueMeter{ctx: writing}}
+	writing, fail := context.WithCancelCause(r.writing(ctx))
+	defer fail(nil)
+	w := copydata.Writer{Options: &c.Options, Columns: c.Columns, Format: r.s.now.format, Meter: &valueMeter{ctx: writing}, Fail: fail}
 	if err := client.CopyOut(len(c.Columns), c.Options.Binary); err != nil {
 		return session.Completion{}, err
 	}

@@ -85,10 +85,9 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 		if err := text(&name); err != nil {
 			return err
 		}
-		switch strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(*name)) {
-		case "utf8", "unicode":
-		default:
-			return pgerror.NotSupported("COPY in encoding %q", *name).At(option.Position())
+		var refused *pgerror.Error
+		if o.Encoding, refused = copydata.EncodingNamed(*name); refused != nil {
+			return refused.At(option.Position())
 		}
 	default:
 		return pgerror.New(pgerror.SyntaxError, "option %q not recognized", option.Name).At(option.Position())

@@ -15,6 +15,7 @@ type Options struct {
 	Delimiter   byte
 	Null        string
 	Header      Header
+	Encoding    *Encoding // of text and csv; nil: UTF-8
 	// Quote and Escape are those of csv.
 	Quote, Escape byte
 	// ForceQuote, ForceNotNull and ForceNull say for each column whether it is named there; nil: none is.

@@ -2,10 +2,12 @@ package copydata
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -72,14 +74,26 @@ func (r *Reader) fill(ctx context.Context) (bool, error) {
 		r.buf = append(r.buf[:0], r.buf[r.at:]...)
 		r.at = 0
 	}
+	size, decodes := len(more), r.Encoding != nil && !r.Binary
+	if decodes {
+		size *= 3
+	}
 	// The buffer grows to twice its size, and values are made of it.
-	if need := 4 * int64(len(r.buf)+len(more)); need > 4*keptLine && need > r.reserved && r.Reserve != nil {
+	if need := 4 * int64(len(r.buf)+size); need > 4*keptLine && need > r.reserved && r.Reserve != nil {
 		if err := r.Reserve(ctx, 2*need-r.reserved); err != nil {
 			return false, err
 		}
 		r.reserved = 2 * need
 	}
-	r.buf = append(r.buf, more...)
+	if !decodes {
+		r.buf = append(r.buf, more...)
+		return true, nil
+	}
+	for piece := range slices.Chunk(more, lookBytes) {
+		if r.buf, err = r.Encoding.appendDecoded(r.buf, piece); err != nil || ctx.Err() != nil {
+			return false, cmp.Or(err, context.Cause(ctx))
+		}
+	}
 	return true, nil
 }
 

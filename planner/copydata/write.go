@@ -14,6 +14,8 @@ type Writer struct {
 	Format  *datum.Format
 	// Meter, which may be nil, is told of long values. Once it refuses, rows are incomplete.
 	Meter datum.Meter
+	// Fail is told of a character that the Encoding does not have. The line is incomplete then.
+	Fail  func(error)
 	value []byte
 }
 
@@ -30,13 +32,14 @@ func (w *Writer) AppendStart(b []byte) []byte {
 	case w.Header == NoHeader:
 		return b
 	}
+	line := len(b)
 	for i, c := range w.Columns {
 		if i > 0 {
 			b = append(b, w.Delimiter)
 		}
 		b = w.appendField(b, c.Name, false)
 	}
-	return append(b, '\n')
+	return append(w.encode(b, line), '\n')
 }
 
 // AppendEnd appends what stands behind the rows.
@@ -52,6 +55,7 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 	if w.Binary {
 		return w.appendBinary(b, row)
 	}
+	line := len(b)
 	for i := range row {
 		v := &row[i]
 		if i > 0 {
@@ -73,7 +77,7 @@ func (w *Writer) AppendRow(b []byte, row []datum.Datum) []byte {
 	if cap(w.value) > 64<<10 {
 		w.value = nil
 	}
-	return append(b, '\n')
+	return append(w.encode(b, line), '\n')
 }
 
 func (w *Writer) appendBinary(b []byte, row []datum.Datum) []byte {

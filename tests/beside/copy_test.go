@@ -44,6 +44,8 @@ func TestCopyErrors(t *testing.T) {
 		{"copied_child", "1\n"},
 		{"copied_child", "1\t2\n"},
 		{"copied (id, n)", "1\n"},
+		{"copied (id, n, s) FROM STDIN (ENCODING 'windows-1252')", "1\t2\t\x80\xe9\xdf\n2\t3\t\x80\xe9\xdf\xe4\n"},
+		{"copied (id, n, s) FROM STDIN (ENCODING 'win1252')", "1\t2\t\x81\n"},
 		{"copied (id, n, p) FROM STDIN (FORMAT csv)", "1,2,3\n2,3,\"-4\"\n"},
 		{"copied (id, n) FROM STDIN (FORMAT csv)", "1,\"2\n\"\n3,\"x\"\n"},
 		{"copied (id, n) FROM STDIN WHERE 1 / (n - 2) > 0", "1\t3\n2\t2\n"},
