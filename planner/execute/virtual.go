@@ -58,7 +58,11 @@ func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datu
 	if e.x.deps.Status == nil {
 		return nil, nil
 	}
-	return status.Rows(ctx, t, e.x.deps.Status, e.catalog(), e.sessions)
+	snap := e.catalog()
+	if e.settings.Catalog != nil {
+		snap = snap.In(e.settings.Catalog().Snapshot.Database)
+	}
+	return status.Rows(ctx, t, e.x.deps.Status, snap, e.sessions)
 }
 
 // sessions are those of all nodes, as far as anybody tells.

@@ -136,7 +136,11 @@ func (x *explainer) move(m *Move) *node {
 	}
 	var moves []string
 	for _, f := range x.facts.Moves {
-		moves = append(moves, fmt.Sprintf("%s, %d bytes, from partition %d to %d", plural(int(f.Objects), "object"), f.Bytes, f.From, f.To))
+		what := fmt.Sprintf("%s, %d bytes", plural(int(f.Objects), "object"), f.Bytes)
+		if m.Groups { // of each one row was read
+			what = plural(int(f.Objects), "group")
+		}
+		moves = append(moves, fmt.Sprintf("%s, from partition %d to %d", what, f.From, f.To))
 	}
 	if moves != nil {
 		n.say("Moves", moves)

@@ -18,7 +18,7 @@ func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	for i := range list {
 		s := &list[i]
 		g := snap.Groups[s.ID.Table()]
-		if g == nil { // dropped meanwhile
+		if !shown(snap, g) {
 			continue
 		}
 		row := []datum.Datum{

@@ -44,6 +44,9 @@ func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions fu
 		out = append(out, row)
 	}
 	for _, t := range snap.Tables {
+		if !shown(snap, t) {
+			continue
+		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
 			job := "CREATE INDEX"

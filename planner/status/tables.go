@@ -17,7 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Rows makes the rows of a table in schema ssmr. sessions are those of all nodes.
+// Rows makes the rows of a table in schema ssmr. snap is the catalog as the session's database has it: tables of others
+// are not shown. sessions are those of all nodes.
 func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	switch t.Kind {
 	case plan.NodesTable:
@@ -142,6 +143,9 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	}
 	out := make([][]datum.Datum, 0, len(snap.Tables))
 	for _, t := range snap.Tables {
+		if !shown(snap, t) {
+			continue
+		}
 		columns := 0
 		for i := range t.Columns {
 			if !t.Columns[i].Hidden && !t.Columns[i].Dropped {
@@ -168,6 +172,11 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	return out, nil
 }
 
+// shown reports whether there is a table, and it is of the session's database.
+func shown(snap *catalog.Snapshot, t *catalog.Table) bool {
+	return t != nil && snap.SchemaByID(t.Schema) != nil
+}
+
 func optionsJSON(options map[string]string) datum.Datum {
 	if len(options) == 0 {
 		return datum.NewJSONB("{}")
@@ -191,9 +200,9 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	out := make([][]datum.Datum, len(moves))
 	for i, m := range moves {
 		name, schema := datum.Null, datum.Null
-		if t := snap.Tables[m.Table]; t != nil {
+		if t := snap.Tables[m.Table]; shown(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
-		} else if g := snap.Groups[m.Table]; g != nil {
+		} else if g := snap.Groups[m.Table]; shown(snap, g) {
 			name, schema = text(g.Placement.Group.Name), text(snap.SchemaName(g.Schema))
 		}
 		out[i] = []datum.Datum{
@@ -272,7 +281,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	out := make([][]datum.Datum, len(list))
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null
-		if t := snap.Tables[l.Table]; t != nil {
+		if t := snap.Tables[l.Table]; shown(snap, t) {
 			name, key, schema = text(t.Name), textOrNull(spanText(t, l.Span)), text(snap.SchemaName(t.Schema))
 		}
 		transaction := datum.Null

@@ -110,7 +110,7 @@ type Object struct {
 	// Current is the partition that the object lives in, which a policy answers
 	// with where the object is to stay; 0 where it is new.
 	Current uint32
-	// Bytes is what the object takes; 0 where it is new.
+	// Bytes is what the object takes, of a group the row that is shown; 0 where it is new.
 	Bytes int64
 	// Near is where other groups live, one for each that Neighbor has named; 0: there is no such group.
 	Near []uint32
