@@ -31,7 +31,7 @@ type dependency struct {
 	kind          string
 }
 
-// pgDepend is pg_depend: what belongs to a table, and the schemas that tables are in.
+// pgDepend is pg_depend: what belongs to a table, the schemas that tables are in, and the types of users below domains.
 func pgDepend(r *rows) {
 	if !r.depend(r.serverDependencies()) {
 		return
@@ -47,6 +47,11 @@ func pgDepend(r *rows) {
 	}
 	for _, c := range r.classes {
 		if c.kind == sequenceKind && !r.depend(dependenciesOf(c.definition)) {
+			return
+		}
+	}
+	for _, d := range r.domains() { // dumps have types in the order of their names otherwise
+		if base := r.Type(d.Domain.Base); base != nil && !r.depend([]dependency{{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"}}) {
 			return
 		}
 	}

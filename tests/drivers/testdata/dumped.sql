@@ -44,3 +44,6 @@ CREATE POLICY of_happy ON tokens USING (owner IN (SELECT id FROM users WHERE moo
 -- These views need the primary key, which comes behind the rows.
 CREATE VIEW spent AS SELECT u.id, u.email, sum(o.total) FROM users u JOIN shop.orders o ON o.user_id = u.id GROUP BY u.id;
 CREATE MATERIALIZED VIEW counted AS SELECT id, email, count(*) FROM users GROUP BY id;
+CREATE TYPE zenith AS ENUM ('low');
+CREATE DOMAIN altitude AS zenith;
+CREATE DOMAIN altitudes AS zenith[];
