@@ -31,6 +31,10 @@ var absent = []struct{ what, types, functions string }{
 	{"geometric types", "point line lseg box path polygon circle", `
 		area bound_box box center circle diagonal diameter height isclosed ishorizontal isopen isparallel isperp
 		isvertical line lseg npoints path pclose point polygon popen radius slope width`},
+	{"pgcrypto's encryption", "", `
+		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
+		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
+	{"pg_trgm's similarity of words", "", "strict_word_similarity word_similarity"},
 	{"amounts of money", "money", "cash_words money"},
 	{"hardware addresses of 8 bytes", "macaddr8", "macaddr8 macaddr8_set7bit"},
 	{"cursors as values", "refcursor", ""},

@@ -245,6 +245,8 @@ func (a *alterer) alterColumn(x *ast.AlterColumn) error {
 		switch {
 		case c.Identity:
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
+		case slices.Contains(a.table.PrimaryKey[:a.table.Placement.Group.Columns], i):
+			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in option %q", c.Name, catalog.GroupOption)
 		case slices.Contains(a.table.PrimaryKey, i), a.inAddedKey(i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in a primary key", c.Name)
 		case !c.NotNull:

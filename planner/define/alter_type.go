@@ -52,8 +52,14 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		}
 		a.refill(i, value)
 	}
+	if sameDefault(c.Default, a.binder.domainDefault(c.Domain)) {
+		c.Default = nil
+	}
 	if err := retypeDefault(c, to); err != nil {
 		return err
+	}
+	if c.Default == nil && c.Generated == nil && !c.Serial {
+		c.Default = a.binder.domainDefault(domain)
 	}
 	if c.Collation, err = collation(x.Collation, to); err != nil {
 		return err
@@ -161,6 +167,9 @@ func retypeDefault(c *catalog.Column, to datum.Type) error {
 	x, err := expr.Decode((*d).Expr)
 	if err != nil {
 		return err
+	}
+	for cast, ok := x.(*expr.Cast); ok && cast.Context != expr.Explicit; cast, ok = x.(*expr.Cast) { // to the old type
+		x = cast.Arg
 	}
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
 		return pgerror.New(pgerror.DatatypeMismatch, "%s for column %q cannot be cast automatically to type %s", what, c.Name, to.WithMod(-1))

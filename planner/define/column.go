@@ -173,10 +173,18 @@ func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
 	if null && c.Serial {
 		return conflictingNull(d.table, c, def)
 	}
-	if c.Domain != nil && !c.Domain.Array && !valued {
-		c.Default = d.binder.Config.Catalog.Definitions[c.Domain.OID].Domain.Default
+	if value := d.binder.domainDefault(c.Domain); value != nil && !valued {
+		c.Default = value
 	}
 	return nil
+}
+
+// domainDefault is the default that a column has from its domain, which may be nil.
+func (b *binder) domainDefault(of *catalog.ColumnDomain) *catalog.Default {
+	if of == nil || of.Array {
+		return nil
+	}
+	return b.Config.Catalog.Definitions[of.OID].Domain.Default
 }
 
 func conflictingNull(t *catalog.Table, c *catalog.Column, n ast.Node) error {

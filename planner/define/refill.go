@@ -55,7 +55,8 @@ func (a *alterer) refilling() func(ctx context.Context, t, old *catalog.Table) (
 func (a *alterer) rekey(what string) error {
 	t := a.table
 	if t.Placement.Group.Columns > 0 {
-		return pgerror.NotSupported("%s of a table whose rows live in groups", what)
+		return pgerror.NotSupported("%s of a table whose rows live in groups", what).WithDetail("The columns of its groups count as a part of its key.").
+			WithHint("ALTER TABLE ... RESET ('%s') takes the rows out of their groups.", catalog.GroupOption)
 	}
 	a.reinsert()
 	return nil
