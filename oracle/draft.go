@@ -128,15 +128,22 @@ func errDraftOvertaken() error {
 		WithDetail("The transaction did not take effect.")
 }
 
-// missesLabels reports whether rows could be left with a label that is gone. Who renames one rewrites the tables that he knows of: so
-// either others have made a table that the draft has not rewritten, or they have not known of the draft's.
+// missesLabels reports whether something could be left with a label that is gone. Who renames one rewrites the tables and domains that he
+// knows of: so either others have not known of the draft's, or have made some that the draft has not known of.
 func (d *Draft) missesLabels(public, next *catalog.Snapshot) bool {
-	theirs, ours := public.Relabelled(d.public), next.Relabelled(public)
-	if len(theirs)+len(ours) == 0 {
+	if public.Relabelled(d.public) {
+		return len(d.steps) > 0
+	}
+	if !next.Relabelled(public) {
 		return false
 	}
-	for id, t := range next.Tables {
-		if own := d.own[id] != nil; own && t.HoldsAny(theirs) || !own && t.HoldsAny(ours) {
+	for id, t := range public.Tables {
+		if old := d.public.Tables[id]; t.Holder != d.id && (old == nil || old.Version != t.Version) {
+			return true
+		}
+	}
+	for id, x := range public.Definitions {
+		if old := d.public.Definitions[id]; x.Domain != nil && (old == nil || old.Version != x.Version) {
 			return true
 		}
 	}

@@ -24,7 +24,9 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 		id := object.RoleID(given[0].Int())
 		if given[0].Kind() == datum.KindText {
 			var err error
-			if id, err = roleNamed(snap, given[0].Text()); err != nil {
+			if id, err = roleNamed(snap, given[0].Text()); err != nil && given[0].Text() == s.start.User {
+				id = catalog.BootstrapRole // see logIn
+			} else if err != nil {
 				return datum.Null, err
 			}
 		}

@@ -106,6 +106,8 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 	what, name := n.Class.String(), a.Database
 	if n.Class != DatabaseClass {
 		name = a.in.NameOf(e) // looks through the catalog
+	} else if d := a.in.Definitions[e.OID]; d != nil {
+		name = d.Name
 	}
 	if n.Rights == privilege.Temporary {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create temporary tables in database \"%s\"", name)

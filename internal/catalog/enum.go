@@ -86,21 +86,16 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	return v, false
 }
 
-// Relabelled are the enums of which a value has another label than it has in an older catalog.
-func (s *Snapshot) Relabelled(old *Snapshot) (list []object.OID) {
+// Relabelled reports whether a value of an enum has another label than it has in an older catalog.
+func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	for id, d := range s.Definitions {
 		was := old.Definitions[id]
 		if d.Enum != nil && was != nil && was != d && was.Enum != nil &&
 			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.Place) != v.Label }) {
-			list = append(list, id)
+			return true
 		}
 	}
-	return list
-}
-
-// HoldsAny reports whether the table's rows have values of one of some enums.
-func (t *Table) HoldsAny(enums []object.OID) bool {
-	return !t.IsView() && slices.ContainsFunc(t.Columns, func(c Column) bool { return !c.Dropped && slices.Contains(enums, TypeNumber(c.Type)) })
+	return false
 }
 
 // Number makes the number of a new definition of the class from one that nothing else has.

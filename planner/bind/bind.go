@@ -183,9 +183,10 @@ type Binder struct {
 	ownerSecured bool
 	// naming is set while a condition of a policy is bound, conditions are those that were, and
 	// expanding the tables whose conditions are being bound now.
-	naming     *naming
-	conditions map[*catalog.Condition]expr.Expr
-	expanding  []*catalog.Table
+	naming      *naming
+	conditions  map[*catalog.Condition]expr.Expr
+	expanding   []*catalog.Table
+	relabelling *relabelling // nil as a rule
 	// owner is the view whose owner reads what is bound now, and readers the views of tables; 0: none.
 	owner    object.OID
 	readers  map[*logical.Table]object.OID

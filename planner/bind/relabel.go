@@ -13,37 +13,57 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// RelabelView returns a view whose literals of an enum have the labels that its new definition gives their values; nil where none
-// changes. label is the one that goes. 0A000: such a literal is not written in plain quotes.
-func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition, label string) (*catalog.View, error) {
-	if !strings.Contains(strings.ReplaceAll(strings.Join(t.View.Text, ""), "''", "'"), label) {
-		return nil, nil
+// relabelling finds the literals of a text of the catalog whose values have other labels in the new definition of an enum.
+type relabelling struct {
+	enum  *catalog.Definition
+	of    *catalog.Table    // whose text it is
+	found map[int][2]string // by position, what is written and what is to be
+}
+
+// watch has a naming tell of its literals, if they are of the text itself, and not of what that reads. r may be nil.
+func (r *relabelling) watch(n *naming, expanding []*catalog.Table) *naming {
+	if r != nil && len(expanding) == 1 && expanding[0] == r.of {
+		n.literal = r.note
 	}
+	return n
+}
+
+func (r *relabelling) note(l *ast.Literal, v datum.Datum, typ datum.Type) {
+	if catalog.TypeNumber(typ) != r.enum.OID {
+		return
+	}
+	if v, other := r.enum.Enum.Relabel(v); other {
+		r.found[l.Position()] = [2]string{l.Text, datum.TextOf(v, typ, nil)}
+	}
+}
+
+func newRelabelling(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) *Binder {
 	b := New(ctx, c)
-	s, back, err := b.enterView(t)
-	if err != nil {
+	b.relabelling = &relabelling{enum, t, make(map[int][2]string)}
+	return b
+}
+
+// RelabelView returns a view whose literals of an enum have the labels that its new definition gives their values; nil where none
+// changes. 0A000: such a literal is not written in plain quotes.
+func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
+	b := newRelabelling(ctx, c, t, enum)
+	found := b.relabelling.found
+	if _, err := b.viewQuery(t); err != nil || len(found) == 0 {
 		return nil, err
-	}
-	defer back()
-	type change struct{ old, new string }
-	changes := make(map[int]change) // by position
-	b.naming.literal = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
-		if catalog.TypeNumber(typ) != enum.OID {
-			return
-		}
-		if v, other := enum.Enum.Relabel(v); other {
-			changes[l.Position()] = change{l.Text, datum.TextOf(v, typ, nil)}
-		}
-	}
-	if _, err := b.query(s, nil, nil); err != nil || len(changes) == 0 {
-		return nil, Unplaced(err)
 	}
 	v := *t.View
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-	for _, at := range slices.Backward(slices.Sorted(maps.Keys(changes))) {
-		if !v.Replace(c.Catalog, expr.QuoteIdent, at, quote(changes[at].old), quote(changes[at].new)) {
+	for _, at := range slices.Backward(slices.Sorted(maps.Keys(found))) {
+		if !v.Replace(c.Catalog, expr.QuoteIdent, at, quote(found[at][0]), quote(found[at][1])) {
 			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q has in other than plain quotes", t.Name)
 		}
 	}
 	return &v, nil
+}
+
+// HasOldLabel reports whether a condition with subqueries, of a policy of t, has a literal whose label the new definition of an enum changes.
+func HasOldLabel(ctx context.Context, c Config, t *catalog.Table, condition *catalog.Condition, enum *catalog.Definition) (bool, error) {
+	b := newRelabelling(ctx, c, t, enum)
+	_, err := b.policyCondition(t, condition)
+	return len(b.relabelling.found) > 0, err
 }

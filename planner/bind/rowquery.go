@@ -167,7 +167,7 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 	if err != nil {
 		return nil, Unplaced(err)
 	}
-	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, &naming{tables: c.Names}, expr.NewLiterals(b.keptFormat()))
+	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.relabelling.watch(&naming{tables: c.Names}, b.expanding), expr.NewLiterals(b.keptFormat()))
 	if err != nil {
 		return nil, Unplaced(err)
 	}

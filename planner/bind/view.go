@@ -94,12 +94,12 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 	if err != nil {
 		return nil, nil, Unplaced(err)
 	}
-	leave := b.apart(&naming{tables: v.Names}, expr.NewLiterals(format))
+	b.expanding = append(b.expanding, t)
+	leave := b.apart(b.relabelling.watch(&naming{tables: v.Names}, b.expanding), expr.NewLiterals(format))
 	owner, conditions := b.owner, b.conditions
 	if b.conditions = nil; !v.Invoker {
 		b.owner = t.OID
 	}
-	b.expanding = append(b.expanding, t)
 	return stmt.(*ast.Select), func() {
 		leave()
 		b.owner, b.conditions = owner, conditions

@@ -146,7 +146,7 @@ func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, err
 // mayHold refuses a new owner that could not make the table itself, unless a superuser names it.
 func (b *binder) mayHold(t *catalog.Table, name ast.RoleName) error {
 	snap := b.Config.Catalog
-	owner, err := b.roleID(name)
+	owner, err := b.holderID(name)
 	if err != nil || snap.Actor(b.Config.Role).Superuser || snap.Entry(t.OID, catalog.TableClass).Owner == owner {
 		return err
 	}

@@ -25,7 +25,7 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	owner := b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.roleID(*s.Owner); err != nil {
+		if owner, err = b.holderID(*s.Owner); err != nil {
 			return nil, err
 		}
 		b.NeedMember(owner)

@@ -41,7 +41,7 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 	name, owner := s.Name.Name, b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.roleID(*s.Owner); err != nil {
+		if owner, err = b.holderID(*s.Owner); err != nil {
 			return nil, err
 		}
 		b.NeedMember(owner)

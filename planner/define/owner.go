@@ -14,7 +14,7 @@ import (
 
 // newOwner binds OWNER TO.
 func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
-	owner, err := b.roleID(name)
+	owner, err := b.holderID(name)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := b.roleID(s.To)
+	to, err := b.holderID(s.To)
 	if err != nil {
 		return nil, err
 	}

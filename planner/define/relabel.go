@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -40,10 +39,10 @@ func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.Chang
 	place, typ := d.Enum.Values[at].Place, datum.Type{OID: uint32(d.OID), Mod: -1}
 	r := &relabeller{binder: b, enum: &d, old: expr.NewConst(datum.NewEnum(place, from), typ), new: expr.NewConst(datum.NewEnum(place, to), typ)}
 
-	out := &plan.ChangeDefinitions{Atomic: true, Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}}
 	snap := b.Config.Catalog
+	out := &plan.Relabelled{Catalog: snap.Version}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
-		if err := r.domain(*snap.Definitions[id], &out.Change); err != nil {
+		if err := r.domain(*snap.Definitions[id], &out.Domains); err != nil {
 			return nil, err
 		}
 	}
@@ -54,7 +53,7 @@ func (b *binder) renameValue(d catalog.Definition, from, to string) (*plan.Chang
 			}
 		}
 	}
-	return out, nil
+	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, Relabelled: out}, nil
 }
 
 // domain adds a definition to the change if it is a domain that has the value.
@@ -72,14 +71,14 @@ func (r *relabeller) domain(d catalog.Definition, change *catalog.DefinitionChan
 }
 
 // table adds the change of a table that may have the value.
-func (r *relabeller) table(t *catalog.Table, out *plan.ChangeDefinitions) error {
+func (r *relabeller) table(t *catalog.Table, out *plan.Relabelled) error {
 	a := newAlterer(r.binder, t)
 	r.found = false
 	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a.table), r.rows(a)); err != nil || !r.found {
 		return err
 	}
 	r.Use(t)
-	a.changed, out.Rewritten = true, append(out.Rewritten, a.plan)
+	a.changed, out.Tables = true, append(out.Tables, a.plan)
 	return a.finish(r.Context)
 }
 
@@ -182,11 +181,12 @@ func (r *relabeller) policies(a *alterer) error {
 		if (*c).Names == nil {
 			return r.inCondition(c)
 		}
-		if strings.Contains((*c).Text, expr.QuoteLiteral(r.old.Value.Text())) {
+		has, err := bind.HasOldLabel(r.Context, r.Config, a.base, *c, r.enum)
+		if has {
 			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that policy %q has beside a subquery", p.Name).
 				WithHint("Drop the policy, and create it again afterwards.")
 		}
-		return nil
+		return err
 	})
 }
 
@@ -194,7 +194,7 @@ func (r *relabeller) view(t *catalog.Table) error {
 	if t.View == nil {
 		return nil
 	}
-	v, err := bind.RelabelView(r.Context, r.Config, t, r.enum, r.old.Value.Text())
+	v, err := bind.RelabelView(r.Context, r.Config, r.Config.Catalog.Tables[t.ID], r.enum)
 	if v != nil {
 		t.View, r.found = v, true
 	}

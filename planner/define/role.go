@@ -37,7 +37,7 @@ func (r *roles) take(name ast.RoleName) (*catalog.Role, error) {
 	}
 	found := r.b.Config.Catalog.Role(text)
 	if found == nil {
-		return nil, noRole(text)
+		return nil, r.b.noRole(text)
 	}
 	role := *found
 	role.MemberOf = slices.Clone(role.MemberOf)
@@ -45,8 +45,12 @@ func (r *roles) take(name ast.RoleName) (*catalog.Role, error) {
 	return &r.changed[len(r.changed)-1], nil
 }
 
-func noRole(name string) error {
-	return pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
+func (b *binder) noRole(name string) error {
+	err := pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
+	if name == b.Config.SessionUser {
+		return err.WithHint("A client that needs no password gets in under any name, and acts as the first superuser. CREATE ROLE makes a role of that name.")
+	}
+	return err
 }
 
 // roleName is the name of a role that a statement means.
@@ -66,7 +70,16 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	if r := b.Config.Catalog.Role(text); r != nil {
 		return r.ID, nil
 	}
-	return 0, noRole(text)
+	return 0, b.noRole(text)
+}
+
+// holderID is roleID of who is to own something, or to have privileges. A client that has no role of its name acts as another one,
+// and means that where it names itself.
+func (b *binder) holderID(name ast.RoleName) (object.RoleID, error) {
+	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
+		return b.Config.Role, nil
+	}
+	return b.roleID(name)
 }
 
 // createRole binds CREATE ROLE.

@@ -145,7 +145,7 @@ func changesMore(root plan.Root) bool {
 	case *plan.Drop:
 		return len(r.Altered)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
-		return r.Atomic || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
+		return r.Relabelled != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:
 		return r.Atomic || !r.Drop.None() || len(r.Altered) > 0 || r.Refill != nil || !r.None && (len(r.Definitions.Set) > 0 || r.Spec.Verifies() && !builds(r.Spec.Table))
 	}

@@ -143,17 +143,15 @@ func (e *Execution) truncate(ctx context.Context, t *plan.Truncate) error {
 }
 
 func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinitions) error {
+	if c.Relabelled != nil {
+		return e.relabel(ctx, c.Change, c.Relabelled)
+	}
 	for _, change := range c.Altered {
 		t, err := e.alter(ctx, change.Change)
 		if err != nil {
 			return err
 		}
 		if err := e.refuseObjects(ctx, t, change.Violations); err != nil {
-			return err
-		}
-	}
-	for _, a := range c.Rewritten {
-		if err := e.alterTable(ctx, a); err != nil {
 			return err
 		}
 	}
@@ -166,6 +164,29 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		}
 	}
 	return e.tell(c.Notices)
+}
+
+// relabel gives a value of an enum another label. The enum comes first: from then on the draft fails for what others make that may have the old one.
+func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.Relabelled) (err error) {
+	draft := e.schema()
+	if e.catalog().Version != r.Catalog {
+		return ErrReplan
+	}
+	mark := e.tx.draft.Mark()
+	defer func() {
+		if err != nil { // the statement may be started again
+			e.tx.undoSchema(mark)
+		}
+	}()
+	if err := e.changed(ctx, draft.ChangeDefinitions(ctx, enum)); err != nil {
+		return err
+	}
+	for _, a := range r.Tables {
+		if err := e.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
+	return e.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: r.Domains})
 }
 
 func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {

@@ -84,13 +84,18 @@ type AlterTable struct {
 
 // ChangeDefinitions makes or replaces sequences and their like.
 type ChangeDefinitions struct {
-	// Atomic says that the statement has to be a transaction.
-	Atomic    bool
-	Change    catalog.DefinitionChange
-	Altered   []AlteredTable          // that change with it, before
-	Rewritten []*AlterTable           // whose rows may change, too
-	Settings  []catalog.SettingChange // of a database, which follow its name
-	Notices   []Notice
+	Change     catalog.DefinitionChange
+	Altered    []AlteredTable          // that change with it, before
+	Relabelled *Relabelled             // nil: no value of an enum gets another label
+	Settings   []catalog.SettingChange // of a database, which follow its name
+	Notices    []Notice
+}
+
+// Relabelled is what has a value of an enum whose label changes, and changes behind that.
+type Relabelled struct {
+	Catalog uint64 // the version in which that is all
+	Tables  []*AlterTable
+	Domains catalog.DefinitionChange
 }
 
 // AlteredTable is a change of a table, and what none of its objects may be then.

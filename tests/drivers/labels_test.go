@@ -26,6 +26,13 @@ func TestRenamedLabelsAndOthers(t *testing.T) {
 	must(t, other, "CREATE TABLE go_early AS SELECT 'a'::go_phase")
 	refused(changer)
 
+	for _, create := range []string{"CREATE VIEW go_seen AS SELECT 'a'::go_phase", "CREATE DOMAIN go_begun AS go_phase DEFAULT 'a'"} {
+		must(t, changer, "BEGIN")
+		must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+		must(t, other, create)
+		refused(changer)
+	}
+
 	must(t, other, "BEGIN") // and one that is committed behind it
 	must(t, other, "CREATE TABLE go_late AS SELECT 'a'::go_phase")
 	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
@@ -58,4 +65,23 @@ func TestRenamedLabelsAndOthers(t *testing.T) {
 	if err := changer.QueryRow(limited(t), "SELECT string_agg(p::text, ' ') FROM (TABLE go_phases UNION ALL TABLE go_early) x").Scan(&labels); err != nil || labels != "c c" {
 		t.Errorf("the rows have the labels %q; %v", labels, err)
 	}
+}
+
+// TestLabelsThatCannotBeRenamed holds that a label stays where a text that has it cannot be written anew: it would come to mean nothing, or another value.
+func TestLabelsThatCannotBeRenamed(t *testing.T) {
+	if *postgres {
+		t.Skip("PostgreSQL keeps no texts")
+	}
+	conn := connect(t, pgx.QueryExecModeExec)
+	must(t, conn, "CREATE TYPE go_grade AS ENUM ('a', 'b', 'c')")
+	must(t, conn, "CREATE TABLE go_grades (g go_grade)")
+	must(t, conn, "CREATE POLICY seen ON go_grades USING (g = ANY ('{a}') AND EXISTS (SELECT WHERE 'c' = 'c'))")
+	must(t, conn, `CREATE VIEW go_escaped AS SELECT E'\x62'::go_grade`)
+	for _, label := range []string{"a", "b"} {
+		_, err := conn.Exec(limited(t), "ALTER TYPE go_grade RENAME VALUE '"+label+"' TO 'z'")
+		if e := failure(t, err); e.Code != "0A000" {
+			t.Errorf("%s: %v", label, e)
+		}
+	}
+	must(t, conn, "ALTER TYPE go_grade RENAME VALUE 'c' TO 'z'")
 }

@@ -273,3 +273,39 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 	}
 	return address, show
 }
+
+// TestClientWithoutRole holds that who has got in under a name that no role has can give himself what he makes.
+func TestClientWithoutRole(t *testing.T) {
+	conn := connect(t, pgx.QueryExecModeExec)
+	for _, sql := range []string{
+		"CREATE SCHEMA go_own AUTHORIZATION " + shared.user, "CREATE TABLE go_own.t ()", "ALTER TABLE go_own.t OWNER TO current_user",
+		"GRANT ALL ON go_own.t TO current_user", "SELECT has_table_privilege(current_user, 'go_own.t', 'select')", "DROP SCHEMA go_own CASCADE",
+	} {
+		must(t, conn, sql)
+	}
+}
+
+// TestStatusOfOneDatabase holds that schema ssmr shows no tables and no groups of other databases.
+func TestStatusOfOneDatabase(t *testing.T) {
+	if *postgres {
+		t.Skip("PostgreSQL has no such schema")
+	}
+	first := connect(t, pgx.QueryExecModeExec)
+	must(t, first, "CREATE DATABASE go_apart")
+	config := first.Config()
+	config.Database = "go_apart"
+	other, err := pgx.ConnectConfig(limited(t), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close(limited(t))
+	must(t, other, "CREATE TABLE go_apart (k int PRIMARY KEY) WITH (placement = 'least_loaded', 'placement.group' = 'k')")
+	must(t, other, "INSERT INTO go_apart VALUES (1)")
+	for conn, want := range map[*pgx.Conn]bool{first: false, other: true} {
+		var shown bool
+		if err := conn.QueryRow(limited(t), `SELECT EXISTS (SELECT FROM ssmr.tables x WHERE x::text LIKE '%go_apart%')
+			OR EXISTS (SELECT FROM ssmr.groups x WHERE x::text LIKE '%go_apart%')`).Scan(&shown); err != nil || shown != want {
+			t.Errorf("in database %s: %v, %v", conn.Config().Database, shown, err)
+		}
+	}
+}
