@@ -8,9 +8,19 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
+// inOwnSchema has sessions make things in a schema that is dropped afterwards: some ORMs want to drop enums that they do not know.
+func inOwnSchema(t *testing.T, conns ...*pgx.Conn) (drop func()) {
+	must(t, conns[0], "CREATE SCHEMA go_labels")
+	for _, conn := range conns {
+		must(t, conn, "SET search_path = go_labels")
+	}
+	return func() { must(t, conns[0], "DROP SCHEMA go_labels CASCADE") }
+}
+
 // TestRenamedLabelsAndOthers holds that no row keeps the old label of a value, whatever others do while it is renamed.
 func TestRenamedLabelsAndOthers(t *testing.T) {
 	changer, other := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeDescribeExec)
+	defer inOwnSchema(t, changer, other)()
 	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
 	must(t, changer, "CREATE TABLE go_phases (p go_phase)")
 	refused := func(conn *pgx.Conn) {
@@ -73,6 +83,7 @@ func TestLabelsThatCannotBeRenamed(t *testing.T) {
 		t.Skip("PostgreSQL keeps no texts")
 	}
 	conn := connect(t, pgx.QueryExecModeExec)
+	defer inOwnSchema(t, conn)()
 	must(t, conn, "CREATE TYPE go_grade AS ENUM ('a', 'b', 'c')")
 	must(t, conn, "CREATE TABLE go_grades (g go_grade)")
 	must(t, conn, "CREATE POLICY seen ON go_grades USING (g = ANY ('{a}') AND EXISTS (SELECT WHERE 'c' = 'c'))")
