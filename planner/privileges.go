@@ -24,8 +24,8 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 		id := object.RoleID(given[0].Int())
 		if given[0].Kind() == datum.KindText {
 			var err error
-			if id, err = roleNamed(snap, given[0].Text()); err != nil && given[0].Text() == s.start.User {
-				id = catalog.BootstrapRole // see logIn
+			if id, err = roleNamed(snap, given[0].Text()); err != nil && given[0].Text() == s.now.acting.name {
+				id = s.role() // see logIn
 			} else if err != nil {
 				return datum.Null, err
 			}

@@ -245,7 +245,7 @@ func (a *alterer) alterColumn(x *ast.AlterColumn) error {
 		switch {
 		case c.Identity:
 			return pgerror.New(pgerror.SyntaxError, "column %q of relation %q is an identity column", c.Name, a.table.Name)
-		case slices.Contains(a.table.PrimaryKey[:a.table.Placement.Group.Columns], i):
+		case slices.Contains(a.base.PrimaryKey[:a.base.Placement.Group.Columns], i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in option %q", c.Name, catalog.GroupOption)
 		case slices.Contains(a.table.PrimaryKey, i), a.inAddedKey(i):
 			return pgerror.New(pgerror.InvalidTableDefinition, "column %q is in a primary key", c.Name)
