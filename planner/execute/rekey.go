@@ -22,6 +22,9 @@ type formerRow struct {
 	part object.PartitionID
 }
 
+// heirOverhead is what a transaction takes to remember a new id, beside its bytes.
+const heirOverhead = 32
+
 // rekeyed are the rows that an UPDATE gives other keys.
 type rekeyed struct {
 	gone    []object.ID
@@ -79,8 +82,9 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 		in.former = make([]formerRow, len(r.made))
 		for i := range w.items {
 			it := &w.items[i]
+			heir := r.made[it.rank].ID
 			in.former[it.rank] = formerRow{it.ID, it.part}
-			e.tx.heirs = append(e.tx.heirs, r.made[it.rank].ID)
+			e.tx.heirs, e.tx.heirBytes = append(e.tx.heirs, heir), e.tx.heirBytes+heirOverhead+int64(len(heir))
 		}
 	}
 	return in.create(ctx, nil)

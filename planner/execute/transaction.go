@@ -79,7 +79,9 @@ type Transaction struct {
 	savedModes    []constraintModes // for each savepoint
 
 	loads loads
-	heirs []object.ID // new ids of rows, which may have got pins
+	// heirs are the new ids of rows, which may have got pins: also those of what was rolled back to a savepoint.
+	heirs     []object.ID
+	heirBytes int64
 
 	touches []Touch     // for Trace
 	held    memory.Hold // of print
@@ -133,7 +135,7 @@ func (t *Transaction) end() {
 	t.Unlock()
 	if len(t.heirs) > 0 { // the oracle keeps those that exist
 		t.x.deps.Directory.Release(t.heirs)
-		t.heirs = nil
+		t.heirs, t.heirBytes = nil, 0
 	}
 	t.print, t.touches = footprint.New(t.opts.MaxBytes), nil
 	t.deferred, t.deferredBytes = nil, 0
@@ -289,7 +291,7 @@ func (t *Transaction) keep(ctx context.Context) error {
 
 // bytes is about what the transaction keeps.
 func (t *Transaction) bytes() int64 {
-	bytes := t.print.Bytes() + t.deferredBytes + t.loads.bytes
+	bytes := t.print.Bytes() + t.deferredBytes + t.heirBytes + t.loads.bytes
 	if t.draft != nil {
 		bytes += t.draft.Bytes()
 	}
