@@ -74,7 +74,7 @@ func (r *relabeller) domain(d catalog.Definition, change *catalog.DefinitionChan
 func (r *relabeller) table(t *catalog.Table, out *plan.Relabelled) error {
 	a := newAlterer(r.binder, t)
 	r.found = false
-	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a.table), r.rows(a)); err != nil || !r.found {
+	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rows(a)); err != nil || !r.found {
 		return err
 	}
 	r.Use(t)
@@ -104,16 +104,17 @@ func (r *relabeller) rows(a *alterer) error {
 		if slices.Contains(a.table.PrimaryKey, i) {
 			a.reinsert()
 		}
-		for n := range a.table.Indexes {
-			if x := &a.table.Indexes[n]; x.Global() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.holds(k.Type) }) {
-				x.Entries, x.Building = 0, true
-			}
+	}
+	if len(has) == 0 {
+		return nil
+	}
+	for n := range a.table.Indexes {
+		if x := &a.table.Indexes[n]; x.Global() && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return r.holds(k.Type) }) {
+			x.Entries, x.Building = 0, true
 		}
 	}
 	var err error
-	if len(has) > 0 {
-		a.refilledRows, err = expr.NewOr(has...)
-	}
+	a.refilledRows, err = expr.NewOr(has...)
 	return err
 }
 
@@ -190,13 +191,13 @@ func (r *relabeller) policies(a *alterer) error {
 	})
 }
 
-func (r *relabeller) view(t *catalog.Table) error {
-	if t.View == nil {
+func (r *relabeller) view(a *alterer) error {
+	if a.base.View == nil {
 		return nil
 	}
-	v, err := bind.RelabelView(r.Context, r.Config, r.Config.Catalog.Tables[t.ID], r.enum)
+	v, err := bind.RelabelView(r.Context, r.Config, a.base, r.enum)
 	if v != nil {
-		t.View, r.found = v, true
+		a.table.View, r.found = v, true
 	}
 	return err
 }
