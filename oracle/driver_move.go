@@ -65,8 +65,8 @@ func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
 		switch o := &departed.Objects[i]; {
 		case o.Copy == command.Copying && o.Locked:
 			d.sleep(lockedRest)
-		case o.Copy == command.Copying, o.Copy == command.CatchingUp:
-			d.rest(step, o.Copy == command.CatchingUp)
+		case o.Copy.Behind():
+			d.rest(step, o.Copy)
 		case o.Copy == command.Switched:
 			d.pace.switched()
 		}
@@ -76,8 +76,8 @@ func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
 // lockedRest is the pause after a switch that has met locks.
 const lockedRest = 50 * time.Millisecond
 
-func (d *driver) rest(step time.Duration, catchingUp bool) {
-	d.sleep(d.pace.took(step, catchingUp, time.Now()))
+func (d *driver) rest(step time.Duration, state command.CopyState) {
+	d.sleep(d.pace.took(step, state, time.Now()))
 }
 
 func (d *driver) sleep(pause time.Duration) {
@@ -104,7 +104,7 @@ func (d *driver) discard(b batch) {
 				return
 			}
 			if more {
-				d.rest(time.Since(began), false)
+				d.rest(time.Since(began), command.NotCopied)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func newFinish(move object.LocationVersion, departed *command.Departed, reason s
 			c.fates[i] = switched
 		case o.Gone:
 			c.fates[i] = gone
-		case o.Copy == command.Copying, o.Copy == command.CatchingUp:
+		case o.Copy.Behind():
 			c.fates[i] = copying
 		case o.Deferred, o.Copy == command.CaughtUp:
 			c.fates[i] = follows

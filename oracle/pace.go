@@ -3,6 +3,8 @@ package oracle
 import (
 	"sync"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
 )
 
 // A large group is copied in steps, and what is left of it is discarded in steps. Nobody waits for them, but they take time of the
@@ -17,8 +19,10 @@ const (
 	// within longestGap, pauses become half as long.
 	restHalfLife = 20 * time.Minute
 	longestGap   = time.Minute
-	// Nor would one whose rows are written faster: pauses also halve with each halfSteps that try to catch up.
-	halfSteps = 16
+	// Nor would one whose rows are written faster: pauses also halve with each halfSteps that try to catch up. While these make progress
+	// they do so only gainingHalves times: behind steps without pauses the group's writers would queue up.
+	halfSteps     = 16
+	gainingHalves = 2
 )
 
 // pace is that of all large groups which the oracle moves. It is in the leader's memory.
@@ -39,8 +43,9 @@ func (p *pace) switched() {
 	p.late = 0
 }
 
-// took notes how long a step has taken, and returns how long to wait for the next one. Groups that move side by side wait for each other.
-func (p *pace) took(step time.Duration, catchingUp bool, now time.Time) time.Duration {
+// took notes how long a step has taken, and how it has left its copy, and returns how long to wait for the next one. Groups that move side by side
+// wait for each other.
+func (p *pace) took(step time.Duration, state command.CopyState, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	crowded := p.crowded
@@ -54,9 +59,11 @@ func (p *pace) took(step time.Duration, catchingUp bool, now time.Time) time.Dur
 		p.until = now
 	}
 	rest := min(restFor*step, longestRest) >> (max(now.Sub(p.since), 0) / restHalfLife)
-	if catchingUp {
+	if state == command.CatchingUp || state == command.Stalled {
 		rest >>= p.late / halfSteps
-		p.late++
+		if state == command.Stalled || p.late < gainingHalves*halfSteps {
+			p.late++
+		}
 	}
 	p.until = p.until.Add(time.Duration(crowded() * float64(rest)))
 	return p.until.Sub(now)

@@ -5,6 +5,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/command"
 )
 
 // TestPaceGivesWay holds that a pause follows a step as far as processors are busy, and that groups which move side by side share the
@@ -13,18 +15,18 @@ func TestPaceGivesWay(t *testing.T) {
 	busy := 1.0
 	p := pace{crowded: func() float64 { return busy }}
 	now := time.Now()
-	if rest := p.took(10*time.Millisecond, false, now); rest != restFor*10*time.Millisecond {
+	if rest := p.took(10*time.Millisecond, command.Copying, now); rest != restFor*10*time.Millisecond {
 		t.Errorf("the pause is %v", rest)
 	}
-	if rest := p.took(10*time.Millisecond, false, now); rest != 2*restFor*10*time.Millisecond {
+	if rest := p.took(10*time.Millisecond, command.Copying, now); rest != 2*restFor*10*time.Millisecond {
 		t.Errorf("the pause of a second group is %v", rest)
 	}
 	now, busy = now.Add(time.Minute), 0.5
-	if rest := p.took(10*time.Millisecond, false, now); rest != restFor*5*time.Millisecond {
+	if rest := p.took(10*time.Millisecond, command.Copying, now); rest != restFor*5*time.Millisecond {
 		t.Errorf("the pause is %v where the processors are half as busy", rest)
 	}
 	now, busy = now.Add(time.Minute), 0
-	if rest := p.took(time.Second, false, now); rest != 0 {
+	if rest := p.took(time.Second, command.Copying, now); rest != 0 {
 		t.Errorf("the pause is %v where there is room", rest)
 	}
 }
@@ -36,31 +38,38 @@ func TestPaceLosesPatience(t *testing.T) {
 	now := time.Now()
 	var rest time.Duration
 	for end := now.Add(2*restHalfLife + time.Minute); now.Before(end); now = now.Add(step + rest) {
-		rest = p.took(step, false, now)
+		rest = p.took(step, command.Copying, now)
 	}
 	if rest != restFor*step/4 {
 		t.Errorf("the pause is %v in the end", rest)
 	}
-	if rest := p.took(step, false, now.Add(2*longestGap)); rest != restFor*step {
+	if rest := p.took(step, command.Copying, now.Add(2*longestGap)); rest != restFor*step {
 		t.Errorf("the pause of the next move is %v", rest)
 	}
 }
 
-// TestPaceCatchesUp holds that pauses end while a copy does not catch up, and are as ever after its switch.
+// TestPaceCatchesUp holds that pauses stay while a copy gains on its writers, end while it does not, and are as ever after its switch.
 func TestPaceCatchesUp(t *testing.T) {
 	const step = 10 * time.Millisecond
 	p := pace{crowded: func() float64 { return 1 }}
 	now := time.Now()
 	var rest time.Duration
 	for range 20 * halfSteps {
-		rest = p.took(step, true, now)
+		rest = p.took(step, command.CatchingUp, now)
+		now = now.Add(step + rest)
+	}
+	if rest != restFor*step>>gainingHalves {
+		t.Errorf("the pause is %v while it gains", rest)
+	}
+	for range 20 * halfSteps {
+		rest = p.took(step, command.Stalled, now)
 		now = now.Add(step + rest)
 	}
 	if rest > time.Microsecond {
 		t.Errorf("the pause is %v in the end", rest)
 	}
 	p.switched()
-	if rest := p.took(step, true, now); rest != restFor*step {
+	if rest := p.took(step, command.Stalled, now); rest != restFor*step {
 		t.Errorf("the pause of the next move is %v", rest)
 	}
 }

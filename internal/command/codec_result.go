@@ -161,7 +161,7 @@ func DecodeDeparted(b []byte) (*Departed, error) {
 		for i := range d.Objects {
 			flags := r.byte()
 			state := CopyState(flags &^ departureLocked / departureCopy)
-			if state > Switched {
+			if state > Stalled {
 				r.fail("unknown kind of departure")
 			}
 			d.Objects[i] = Departure{

@@ -250,7 +250,11 @@ const (
 	CatchingUp           // all have been; of some that were written since, the copy is old
 	CaughtUp             // the copy lacks nothing, and the Depart was CopyOnly
 	Switched             // the copy lacks nothing, and the group is gone; the source has to Discard its rows
+	Stalled              // CatchingUp, and the step has got no further than an earlier one
 )
+
+// Behind reports whether the copy lacks something.
+func (s CopyState) Behind() bool { return s == Copying || s == CatchingUp || s == Stalled }
 
 // Discard ends the copies of groups, when their move has ended or was cancelled: rows that are hidden are removed, and those
 // that live here are not copied any more. It is sent again while Result.Rest is set. Copies that have begun after Move are left alone.

@@ -86,7 +86,7 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 		if d.Copy, err = x.copyRewritten(c, room, answer); err != nil {
 			return d, err
 		}
-		x.noteProgress(c, d.Copy, answer.Members[copied:])
+		d.Copy = x.noteProgress(c, d.Copy, answer.Members[copied:])
 	}
 	if d.Copy != command.CaughtUp || b.CopyOnly {
 		x.keepCopy(c)
@@ -102,9 +102,9 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 // lateSteps is how many steps that catch up may make no progress before a copy lags. The oracle's pauses are short by then.
 const lateSteps = 64
 
-// noteProgress tells of a copy that lags. Steps begin with the first row that was rewritten: they make progress while they end at a later one
-// than any before.
-func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []command.Arrival) {
+// noteProgress returns the state of a copy after a step, and tells of one that lags. Steps begin with the first row that was rewritten: they
+// make progress while they end at a later one than any before.
+func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []command.Arrival) command.CopyState {
 	switch last := len(copied) - 1; {
 	case state == command.CaughtUp:
 		c.Reached = stored.LastID
@@ -114,7 +114,9 @@ func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []c
 		if c.Late++; c.Late >= lateSteps && x.m.events.Lagging != nil {
 			x.m.events.Lagging(x.m.live.GroupSpans(c.Group))
 		}
+		return command.Stalled
 	}
+	return state
 }
 
 // errNoRoom ends a scan.

@@ -239,7 +239,7 @@ func TestLargeGroupsAreCopied(t *testing.T) {
 			for range 3 {
 				state, cancelled := command.NotCopied, false
 				for state != command.Switched && !cancelled {
-					state, cancelled = l.step(state == command.Copying || state == command.CatchingUp), l.r.IntN(20) == 0
+					state, cancelled = l.step(state.Behind()), l.r.IntN(20) == 0
 					seen[state]++
 					l.home.do(last) // a late one
 					l.other.do(last)

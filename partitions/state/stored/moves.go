@@ -71,7 +71,7 @@ func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
 
 // DecodeDeparture is the inverse; the row belongs to b.
 func DecodeDeparture(b []byte) (d command.Departure, err error) {
-	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingLocked || b[0] >= outgoingCopy && (len(b) != 2 || b[1] > byte(command.Switched)) {
+	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingLocked || b[0] >= outgoingCopy && (len(b) != 2 || b[1] > byte(command.Stalled)) {
 		return d, Corrupt("outgoing marker")
 	}
 	if b[0] >= outgoingCopy {
