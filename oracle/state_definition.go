@@ -183,6 +183,11 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 			return errDefinitionChanged()
 		}
 	}
+	for id, d := range t.definitions {
+		if d.Domain != nil && !gone[id] && gone[catalog.TypeNumber(d.Domain.Base)] {
+			return errDefinitionChanged()
+		}
+	}
 	return nil
 }
 

@@ -126,6 +126,12 @@ func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, err
 		return nil, bind.Unplaced(err)
 	}
 	b.NeedOwner(t.OID, catalog.TableClass)
+	p.Root, err = b.newTableOwner(t, x)
+	return p, err
+}
+
+// newTableOwner gives a table, and its sequences, another owner.
+func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeEntries, error) {
 	change, err := b.newOwner(t.OID, catalog.TableClass, x.Owner)
 	if err != nil {
 		return nil, err
@@ -139,8 +145,16 @@ func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, err
 			}
 		}
 	}
-	p.Root = change
-	return p, b.mayHold(t, x.Owner)
+	return change, b.mayHold(t, x.Owner)
+}
+
+// setOwner is OWNER TO beside other actions. Of several the last one counts.
+func (a *alterer) setOwner(x *ast.SetOwner) error {
+	owned, err := a.binder.newTableOwner(a.base, x)
+	if err == nil {
+		a.plan.Drop.Entries = owned.Change.Set
+	}
+	return err
 }
 
 // mayHold refuses a new owner that could not make the table itself, unless a superuser names it.
@@ -204,7 +218,7 @@ func (a *alterer) action(action ast.AlterAction) error {
 	case *ast.SetSchema:
 		return a.setSchema(x)
 	case *ast.SetOwner:
-		return pgerror.NotSupported("ALTER TABLE ... OWNER TO beside other actions").At(x.Position())
+		return a.setOwner(x)
 	case *ast.AlterColumn:
 		return a.alterColumn(x)
 	case *ast.AddConstraint:

@@ -81,6 +81,16 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 	if d := snap.Type(datum.CIText); d != nil && goes[snap.Extension(d.Name).OID] { // the type goes with its extension
 		goes[d.OID] = true
 	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+		x := snap.Definitions[id]
+		if x.Domain == nil || goes[id] || snap.SchemaByID(x.Schema) == nil {
+			continue
+		}
+		if of := snap.Type(x.Domain.Base); of != nil && goes[of.OID] {
+			goes[id] = true
+			list = append(list, dependent{definition: x, name: d.describedDefinition(x), on: d.describedDefinition(of)})
+		}
+	}
 	tables := slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
 	for _, t := range tables {
 		if slices.ContainsFunc(gone, func(ref catalog.TableRef) bool { return ref.ID == t.ID }) {
