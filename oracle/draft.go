@@ -32,7 +32,7 @@ type Draft struct {
 	claimed atomic.Bool // the oracle knows of the draft
 	lost    atomic.Bool // it has given it up
 	names   map[catalog.Name]bool
-	made    []object.TableID // all tables, and groups, that are, or were, in no other catalog
+	made    []object.TableID // all tables, groups, and tables of index entries in groups, that are, or were, in no other catalog
 	// own are the newest descriptors of tables that nobody else can use.
 	own map[object.TableID]*catalog.Table
 	// next and end are the numbers that the next step gives out. changes counts tables that steps
@@ -197,6 +197,12 @@ func (d *Draft) show(next *catalog.Snapshot) {
 				WithDetail("The transaction did not take effect."))
 		}
 		d.c.drafts.grouped(t)
+		for _, entries := range t.EntryTablesInGroups() {
+			if d.public.GroupedEntries[entries.ID] == nil && !slices.Contains(d.made, entries.ID) {
+				d.made = append(d.made, entries.ID)
+				d.c.drafts.grouped(entries)
+			}
+		}
 	}
 }
 

@@ -64,7 +64,7 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 		case alone:
 			d.c.drafts.leave(d)
 			_ = d.c.Refresh(ctx) // it is committed; others who need the newest catalog ask, too
-			d.c.drafts.ungroup(d.own)
+			d.c.drafts.ungroup(d)
 			return nil, nil
 		default:
 			return catalog.DecisionTable(d.decision), nil
@@ -79,7 +79,7 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 func (d *Draft) Commit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), concludeFor)
 	defer cancel()
-	defer d.c.drafts.ungroup(d.own)
+	defer d.c.drafts.ungroup(d)
 	d.c.drafts.leave(d)
 	if d.c.conclude(ctx, &concludeDraft{Draft: d.id, Commit: true}) == nil {
 		_ = d.c.Refresh(ctx)
@@ -88,7 +88,7 @@ func (d *Draft) Commit(ctx context.Context) {
 
 // Rollback gives the draft up. It does not wait.
 func (d *Draft) Rollback() {
-	d.c.drafts.ungroup(d.own)
+	d.c.drafts.ungroup(d)
 	if d.c.drafts.leave(d) {
 		d.c.drafts.end(&concludeDraft{Draft: d.id, Made: d.made})
 	}
@@ -96,7 +96,7 @@ func (d *Draft) Rollback() {
 
 // Abandon leaves it to the oracle to find out whether the transaction is committed.
 func (d *Draft) Abandon() {
-	d.c.drafts.ungroup(d.own)
+	d.c.drafts.ungroup(d)
 	d.c.drafts.leave(d)
 }
 
@@ -146,7 +146,7 @@ func (s *drafts) grouped(t *catalog.Table) {
 }
 
 // ungroup forgets the tables of a transaction that has ended.
-func (s *drafts) ungroup(own map[object.TableID]*catalog.Table) {
+func (s *drafts) ungroup(d *Draft) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.groups.Load()
@@ -154,7 +154,7 @@ func (s *drafts) ungroup(own map[object.TableID]*catalog.Table) {
 		return
 	}
 	next := maps.Clone(*now)
-	for id := range own {
+	for _, id := range slices.AppendSeq(slices.Clip(d.made), maps.Keys(d.own)) {
 		delete(next, id)
 	}
 	if len(next) > 0 {

@@ -194,7 +194,11 @@ func missing(departed *command.Departed) string {
 // arrive puts what has departed into its destination.
 func (d *driver) arrive(b *batch, departed *command.Departed) error {
 	arrive := d.departure(b).Arrival(departed)
-	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.Arrival) bool { return d.machine.table(a.ID.Table()) == nil })
+	exist := make(map[object.TableID]bool)
+	for _, t := range d.machine.tablesOf(b.table) {
+		exist[t.ID], exist[b.table] = true, true
+	}
+	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.Arrival) bool { return !exist[a.ID.Table()] })
 	if len(arrive.Objects) == 0 {
 		return nil
 	}

@@ -260,7 +260,8 @@ func (s *state) snapshot() *catalog.Snapshot {
 		Version:    s.Catalog,
 		Partitions: s.partitions, Slots: s.slots, Policies: s.policies, Roles: s.roles,
 		Settings: s.settings, Schemas: s.schemas, Entries: maps.Clone(s.entries), Groups: s.groups,
-		Definitions: maps.Clone(s.definitions), Defined: maps.Clone(s.defined),
+		GroupedEntries: catalog.GroupedEntriesOf(s.tables),
+		Definitions:    maps.Clone(s.definitions), Defined: maps.Clone(s.defined),
 	}
 	snap.SetTables(maps.Clone(s.tables))
 	return snap

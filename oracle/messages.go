@@ -317,6 +317,11 @@ func checkTable(t *catalog.Table) error {
 	if g := &t.Placement.Group; g.Columns < 0 || g.Columns > len(t.PrimaryKey) || g.Columns > 0 && g.Name == "" {
 		return pgerror.New(pgerror.InternalError, "the group of a table has %d of %d key columns", g.Columns, len(t.PrimaryKey))
 	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.InGroup && !t.FixesGroup(x) {
+			return pgerror.New(pgerror.InternalError, "the keys of an index in groups do not say in which")
+		}
+	}
 	return nil
 }
 
@@ -455,7 +460,7 @@ func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 		}
 	}
 	next.SetTables(tables)
-	next.Groups = catalog.GroupsOf(next.Tables)
+	next.Groups, next.GroupedEntries = catalog.GroupsOf(next.Tables), catalog.GroupedEntriesOf(next.Tables)
 	if d.Policies != nil {
 		next.Policies = d.Policies
 	}

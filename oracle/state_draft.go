@@ -301,6 +301,9 @@ func (t *tx) conclude(c *concludeDraft) {
 			if t.tables[table.ID] == nil {
 				discarded = append(discarded, table.ID)
 			}
+			for _, entries := range table.EntryTables(t.tables[table.ID]) {
+				discarded = append(discarded, entries.ID)
+			}
 			if g := table.Placement.Group.ID; table.Grouped() && t.placed(g) == nil && !slices.Contains(discarded, g) {
 				discarded = append(discarded, g)
 			}

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -101,14 +102,24 @@ func groupsAlone(last *catalog.Table) *catalog.Table {
 	return &d
 }
 
-// tablesOf lists the table of a number, or those that have the groups of it.
+// members lists the tables that have objects in the groups of a number, those of index entries among them; ascending by id.
+func (s *state) members(group object.TableID) []*catalog.Table {
+	list := catalog.Members(s.tables, group)
+	for _, t := range list {
+		list = append(list, t.EntryTablesInGroups()...)
+	}
+	slices.SortFunc(list, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+// tablesOf lists the table of a number, or the members of its groups.
 func (m *Machine) tablesOf(id object.TableID) []*catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if t := m.st.tables[id]; t != nil {
 		return []*catalog.Table{t}
 	}
-	return catalog.Members(m.st.tables, id)
+	return m.st.members(id)
 }
 
 // isGroup reports whether a number stands for groups, and not for a table.
@@ -126,7 +137,7 @@ func (m *Machine) groupSpans(b *batch) []command.Span {
 		return nil
 	}
 	var spans []command.Span
-	for _, t := range catalog.Members(m.st.tables, b.table) {
+	for _, t := range m.st.members(b.table) {
 		for _, id := range b.ids {
 			spans = append(spans, command.GroupSpan(t.ID, id))
 		}

@@ -100,6 +100,19 @@ func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	return groups
 }
 
+// GroupedEntriesOf returns the EntryTablesInGroups of all tables, by their ids; nil: there are none.
+func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]*Table) {
+	for _, t := range tables {
+		for _, e := range t.EntryTablesInGroups() {
+			if all == nil {
+				all = make(map[object.TableID]*Table)
+			}
+			all[e.ID] = e
+		}
+	}
+	return all
+}
+
 // add has rules demand what others do, too. A label of which they require different values no partition has.
 func (r *Rules) add(other *Rules) {
 	if !maps.Equal(r.Require, other.Require) {
@@ -145,7 +158,7 @@ func (s *Snapshot) Placed(id object.TableID) *Table {
 	if t := s.Tables[id]; t != nil {
 		return t
 	}
-	return s.Groups[id]
+	return cmp.Or(s.Groups[id], s.GroupedEntries[id])
 }
 
 // DirectoryID is that of Table, for ids of any table.
@@ -154,6 +167,9 @@ func (s *Snapshot) DirectoryID(id object.ID) object.ID {
 		return id
 	}
 	if t := s.Tables[id.Table()]; t != nil {
+		return t.DirectoryID(id)
+	}
+	if t := s.GroupedEntries[id.Table()]; t != nil {
 		return t.DirectoryID(id)
 	}
 	return id

@@ -13,7 +13,7 @@ import (
 //
 // A global one has an entry for each row that it is about, unless a key of the row is NULL and these are distinct. Entries
 // are objects of a table of their own (EntryTable), which no statement can name. They name rows by
-// their primary keys, so that they stay as they are when rows move. All others are local: package index has their entries.
+// their primary keys, so that they stay as they are when rows move; but see InGroup. All others are local: package index has their entries.
 type Index struct {
 	OID    object.OID `json:"oid"`
 	Name   string     `json:"name"`
@@ -41,6 +41,8 @@ type Index struct {
 	Primary bool `json:"primary,omitempty"`
 	// Entries is where the entries of a global index are; 0 for others, and where it has none yet.
 	Entries object.TableID `json:"entries,omitempty"`
+	// InGroup says that the keys include the columns of the table's groups, and that each entry lives in the group of its row.
+	InGroup bool `json:"inGroup,omitempty"`
 	// Ordered says that a global index has local entries, too, by which ranges and orders are found.
 	Ordered bool `json:"ordered,omitempty"`
 	// Costly says that a local index has no entries, since they would take too long to compute; see index.MaxNodes.
@@ -80,18 +82,58 @@ func (x *Index) Columns() []int {
 	return list
 }
 
-// EntryTable describes the table of an index's entries. Their columns are the index's keys, and then the primary key of the
+// GroupEntries has the entries of those unique indexes live in the table's groups that can, and have none yet.
+func (t *Table) GroupEntries() {
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Entries == 0 {
+			x.InGroup = x.Unique && t.FixesGroup(x)
+		}
+	}
+}
+
+// FixesGroup reports whether the table has groups, and an index has all their columns among its keys.
+func (t *Table) FixesGroup(x *Index) bool {
+	keys := t.groupKeys(x)
+	return len(keys) > 0 && !slices.Contains(keys, -1)
+}
+
+// groupKeys are the positions of the group's columns among the keys of an index; -1 where it lacks one.
+func (t *Table) groupKeys(x *Index) (keys []int) {
+	for _, column := range t.PrimaryKey[:t.Placement.Group.Columns] {
+		keys = append(keys, slices.IndexFunc(x.Keys, func(k IndexKey) bool { return k.Column == column }))
+	}
+	return keys
+}
+
+// EntryKeys are the positions of an index's keys, in the order in which its entries have them: those of the group come first.
+func (t *Table) EntryKeys(x *Index) []int {
+	keys := make([]int, 0, len(x.Keys))
+	if x.InGroup {
+		keys = append(keys, t.groupKeys(x)...)
+	}
+	for i := range x.Keys {
+		if !slices.Contains(keys, i) {
+			keys = append(keys, i)
+		}
+	}
+	return keys
+}
+
+// EntryTable describes the table of an index's entries. Their columns are the index's keys (EntryKeys), and then the primary key of the
 // row. The keys are their primary key where they are unique; else all columns are, and those with the same keys live
-// together. It follows from the index, and never changes.
+// together. It follows from the index, and what partitions use of it never changes.
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
-		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1,
+		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1, IndexEntries: true,
 		Name: "index entries " + strconv.Itoa(int(x.Entries)), Placement: Placement{Policy: "hash", Static: true},
 	}
 	e.KeyName = e.Name
-	for i, k := range x.Keys {
+	if x.InGroup {
+		e.Placement, e.Rules = t.Placement, t.Rules
+	}
+	for i, k := range t.EntryKeys(x) {
 		e.PrimaryKey = append(e.PrimaryKey, i)
-		e.Columns = append(e.Columns, Column{Name: "key" + strconv.Itoa(i+1), Type: k.Type, NotNull: !x.NullsNotDistinct})
+		e.Columns = append(e.Columns, Column{Name: "key" + strconv.Itoa(i+1), Type: x.Keys[k].Type, NotNull: !x.NullsNotDistinct})
 	}
 	for i, k := range t.PrimaryKey {
 		if !x.Unique {
@@ -112,6 +154,16 @@ func (t *Table) EntryTables(but *Table) (list []*Table) {
 		x := &t.Indexes[i]
 		kept := but != nil && slices.ContainsFunc(but.Indexes, func(o Index) bool { return o.Entries == x.Entries })
 		if x.Entries != 0 && !kept {
+			list = append(list, t.EntryTable(x))
+		}
+	}
+	return list
+}
+
+// EntryTablesInGroups are those of the indexes whose entries live in the table's groups.
+func (t *Table) EntryTablesInGroups() (list []*Table) {
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.InGroup && x.Entries != 0 {
 			list = append(list, t.EntryTable(x))
 		}
 	}

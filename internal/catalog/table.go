@@ -35,6 +35,8 @@ type Table struct {
 	// TriggersDisabled says that writes of the table neither check foreign keys nor take their actions, which are
 	// triggers in PostgreSQL.
 	TriggersDisabled bool `json:"triggersDisabled,omitempty"`
+	// IndexEntries says that the objects are the entries of a global index; see EntryTable.
+	IndexEntries bool `json:"indexEntries,omitempty"`
 	// View is set where the table is a view.
 	View *View `json:"view,omitempty"`
 	// Security says who may see and write which of the rows.
@@ -175,6 +177,8 @@ type Snapshot struct {
 	Slots []object.Location // object.Slots long
 	// Groups are the groups of Tables, as GroupsOf gives them; nil: there are none.
 	Groups map[object.TableID]*Table
+	// GroupedEntries are the tables of index entries that live in these, as GroupedEntriesOf gives them.
+	GroupedEntries map[object.TableID]*Table
 }
 
 // TableByOID finds a table by the number that it keeps; nil if there is none.

@@ -277,6 +277,7 @@ func (a *alterer) finish(ctx context.Context) error {
 		return err
 	}
 	a.limitIndexes()
+	a.table.GroupEntries()
 	if err := a.binder.checkSize(a.table); err != nil {
 		return err
 	}

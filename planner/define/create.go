@@ -83,6 +83,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := b.place(ctx, d.table, o.policy, o.options); err != nil {
 		return nil, err
 	}
+	d.table.GroupEntries()
 	p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: d.table, IfNotExists: s.IfNotExists, Owner: b.Config.Role}}
 	return p, b.checkSize(d.table)
 }

@@ -2,10 +2,12 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // arbiter is a unique index that ON CONFLICT is about.
@@ -72,6 +74,11 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		if !x.Unique || !in.n.AnyKey && x.OID != in.n.Arbiter.OID {
 			continue
 		}
+		if x.InGroup {
+			if err := in.placeGroups(ctx); err != nil {
+				return nil, err
+			}
+		}
 		a := &arbiter{ids: make([]object.ID, len(in.made))}
 		if a.entries, err = newEntries(c.table, x); err != nil {
 			return nil, err
@@ -94,6 +101,22 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		list = append(list, a)
 	}
 	return list, nil
+}
+
+// placeGroups gives the new groups of the rows a location: where there is none, no entry can be locked.
+func (in *insertion) placeGroups(ctx context.Context) error {
+	known := func(row plan.Created) bool {
+		l, ok := in.e.x.deps.Directory.Lookup(row.ID)
+		return ok && l.Partition != 0
+	}
+	if in.n.Table.Placement.Static || !slices.ContainsFunc(in.made, func(row plan.Created) bool { return !known(row) }) {
+		return nil
+	}
+	defer func() { in.items, in.chosen, in.together = nil, nil, nil }() // some rows will be left out
+	if err := in.prepareCreate(ctx); err != nil {
+		return err
+	}
+	return in.place(ctx)
 }
 
 // conflicting is the row that an arbiter finds in the way of row i; empty if there is none.

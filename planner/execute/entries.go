@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/footprint"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -20,13 +21,14 @@ type entries struct {
 	table *catalog.Table // whose index it is
 	index *catalog.Index
 	of    *catalog.Table // of the entries
-	keys  []expr.Expr    // over a row
+	keys  []expr.Expr    // over a row, in the order of catalog.Table.EntryKeys
 	where expr.Expr      // nil: all rows
 }
 
 func newEntries(t *catalog.Table, x *catalog.Index) (*entries, error) {
 	n := &entries{table: t, index: x, of: t.EntryTable(x), keys: make([]expr.Expr, len(x.Keys))}
-	for i, k := range x.Keys {
+	for i, at := range t.EntryKeys(x) {
+		k := &x.Keys[at]
 		if k.Column >= 0 {
 			n.keys[i] = expr.NewColumn(k.Column, k.Type, t.Columns[k.Column].Name)
 			continue
@@ -94,9 +96,9 @@ func (n *entries) duplicate(values []datum.Datum) *pgerror.Error {
 // key is what errors show of an entry's key.
 func (n *entries) key(values []datum.Datum) string {
 	names, texts := make([]string, len(n.keys)), make([]string, len(n.keys))
-	for i, k := range n.keys {
-		if names[i], texts[i] = expr.Format(k), "null"; !values[i].IsNull() {
-			texts[i] = datum.TextOf(values[i], n.of.Columns[i].Type, nil)
+	for i, at := range n.table.EntryKeys(n.index) {
+		if names[at], texts[at] = expr.Format(n.keys[i]), "null"; !values[i].IsNull() {
+			texts[at] = datum.TextOf(values[i], n.of.Columns[i].Type, nil)
 		}
 	}
 	return command.KeyText(names, texts)
@@ -168,6 +170,9 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 			w.items[i].Row = datum.AppendRow(nil, values[id])
 		}
 	}
+	if kind == command.Create && !n.of.Placement.Static {
+		w.placer = &entryPlacer{w, n, values}
+	}
 	err := w.run(ctx)
 	if !duplicates(err) {
 		return err
@@ -181,6 +186,36 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 			return n.duplicate(there[id])
 		}
 	}
+	return err
+}
+
+// entryPlacer places new entries that live in groups. As a rule their rows have given these a location. One that has no rows yet
+// may have lost it since: it gets that of the row again.
+type entryPlacer struct {
+	w      *writing
+	n      *entries
+	values map[object.ID][]datum.Datum
+}
+
+func (*entryPlacer) foundAtOnce(context.Context) (bool, error) { return false, nil }
+
+func (p *entryPlacer) assignPlaces(ctx context.Context, count int, which func(*item) bool) error {
+	w := p.w
+	ids, at := w.pick(count, which)
+	_, refused, err := w.assign(ctx, w.tx, func(int) ([]catalog.Assignment, []int, error) {
+		assignments := make([]catalog.Assignment, len(ids))
+		for i, id := range ids {
+			row, err := p.n.rowOf(p.values[id])
+			if err == nil {
+				assignments[i], err = reassignment(w.snap, w.table, id, cmp.Or(w.tx.print.Object(row), &footprint.Object{}))
+			}
+			if err != nil {
+				return nil, nil, err
+			}
+		}
+		return assignments, at, nil
+	})
+	w.wait.wanted = w.wait.wanted || refused
 	return err
 }
 

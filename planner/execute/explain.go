@@ -64,7 +64,11 @@ func (e *Execution) constraintFacts(f *plan.Facts, root plan.Root) {
 		return
 	}
 	for _, x := range c.indexes {
-		f.Apart = append(f.Apart, x.Name)
+		if x.InGroup {
+			f.Together = append(f.Together, x.Name)
+		} else {
+			f.Apart = append(f.Apart, x.Name)
+		}
 	}
 	add := func(child *catalog.Table, k *catalog.ForeignKey) {
 		list := &f.Apart
@@ -86,7 +90,7 @@ func (e *Execution) constraintFacts(f *plan.Facts, root plan.Root) {
 // inOneGroup reports whether each row is in the group in which a foreign key finds its parent.
 func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
 	group := child.Placement.Group
-	if x, _ := parent.UniqueKey(k.To); x != nil || group.Columns == 0 || group != parent.Placement.Group {
+	if x, _ := parent.UniqueKey(k.To); x != nil && !x.InGroup || group.Columns == 0 || group != parent.Placement.Group {
 		return false
 	}
 	for i, column := range child.PrimaryKey[:group.Columns] {

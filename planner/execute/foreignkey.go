@@ -37,7 +37,11 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 	case !ok:
 		return nil, internalError("foreign key %q refers to what is not unique", k.Name)
 	case x != nil:
-		return &parents{k, parent, parent.EntryTable(x), x.Columns()}, nil
+		columns := parent.EntryKeys(x)
+		for i, at := range columns {
+			columns[i] = x.Keys[at].Column
+		}
+		return &parents{k, parent, parent.EntryTable(x), columns}, nil
 	}
 	return &parents{k, parent, parent, parent.PrimaryKey}, nil
 }

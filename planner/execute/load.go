@@ -108,6 +108,7 @@ func (l *loading) spill(ctx context.Context) error {
 			return err
 		}
 	}
+	in.items = nil
 	if err := l.findParents(ctx); err != nil {
 		return err
 	}
@@ -136,7 +137,6 @@ func (l *loading) spillRows(ctx context.Context) error {
 		it := &in.items[i]
 		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.place().Location, Row: it.Row})
 	}
-	in.items = nil
 	return l.loads[0].rows.Add(ctx, l.rows)
 }
 
@@ -154,7 +154,10 @@ func (l *loading) spillEntries(ctx context.Context, n *entries, to *load) error 
 			return err
 		}
 		if id != "" {
-			at := object.Location{Partition: snap.Home(n.of, id).Partition}
+			at := l.in.items[i].place().Location
+			if !n.index.InGroup {
+				at = object.Location{Partition: snap.Home(n.of, id).Partition}
+			}
 			l.rows = append(l.rows, spilled.Row{ID: id, At: at, Row: datum.AppendRow(nil, values)})
 		}
 		if bytes += len(id); bytes >= runOfEntries {

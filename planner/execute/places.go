@@ -245,8 +245,9 @@ func shelter(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.As
 
 // closedHome refuses to create objects whose home accepts none. It costs a look at each
 // partition where all accept. ON CONFLICT may mean objects that exist: they are looked for.
+// The entries of indexes are not refused: their rows have a place.
 func (w *writing) closedHome(ctx context.Context) error {
-	if !slices.ContainsFunc(w.snap.Partitions, func(p catalog.Partition) bool { return p.Closed }) {
+	if w.table.IndexEntries || !slices.ContainsFunc(w.snap.Partitions, func(p catalog.Partition) bool { return p.Closed }) {
 		return nil
 	}
 	var at []*item

@@ -128,22 +128,30 @@ func (b *proposed) assignments() (out []catalog.Assignment, at []int, err error)
 		if o.Revision != 0 || it.part != 0 && !it.doubt {
 			continue
 		}
-		a := catalog.Assignment{ID: o.ID, Partition: o.Partition}
-		if o.Origin != nil {
-			a.Origin = *o.Origin
-		}
-		if to := b.snap.Partition(o.Partition); to == nil || !allows(b.snap, b.table, to) {
-			user := a.Origin.User
-			if a, err = shelter(b.snap, b.table, o.ID); err != nil {
-				return nil, nil, err
-			}
-			if a.Origin.User = user; to != nil && o.Kind == command.EffectPut {
-				a.Origin.Reason = fmt.Sprintf("partition %d may not get it any more", to.ID)
-			}
+		a, err := reassignment(b.snap, b.table, o.ID, o)
+		if err != nil {
+			return nil, nil, err
 		}
 		out, at = append(out, a), append(at, i)
 	}
 	return out, at, nil
+}
+
+// reassignment puts an id where an object was to be, as long as it may be there.
+func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *footprint.Object) (catalog.Assignment, error) {
+	wanted := catalog.Assignment{ID: id, Partition: o.Partition}
+	if o.Origin != nil {
+		wanted.Origin = *o.Origin
+	}
+	to := snap.Partition(o.Partition)
+	if to != nil && allows(snap, t, to) {
+		return wanted, nil
+	}
+	a, err := shelter(snap, t, id)
+	if a.Origin.User = wanted.Origin.User; to != nil && o.Kind == command.EffectPut {
+		a.Origin.Reason = fmt.Sprintf("partition %d may not get it any more", to.ID)
+	}
+	return a, err
 }
 
 func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool {

@@ -75,11 +75,11 @@ func (p *Planner) guarded(guard, filter []expr.Expr) (expr.Expr, error) {
 }
 
 // findEntries finds a global index of which the terms of a condition give all keys, a unique one if there is one. They stay
-// in the filter.
+// in the filter. Where they fix the group, its partition finds the rows by the index's local entries, in one step.
 func (p *Planner) findEntries(a *plan.Access, terms []expr.Expr) {
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if !x.Global() || x.Building || a.Entries != nil && !x.Unique || p.alive() != nil {
+		if !x.Global() || x.InGroup || x.Building || a.Entries != nil && !x.Unique || p.alive() != nil {
 			continue
 		}
 		if given, ok := impliedBy(a.Table, x, terms); !ok || len(given) > 0 {

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -380,4 +381,67 @@ func TestGroupsAsTheyAreSeen(t *testing.T) {
 		next += 40
 		return err == nil && full == 0
 	})
+}
+
+// TestUniqueEntriesLiveInGroups holds that the entries of a unique index which includes the group's columns are where their rows are, that
+// they move with them, and that those of an index which is gone, or never came to be, keep no group from moving.
+func TestUniqueEntriesLiveInGroups(t *testing.T) {
+	cluster := harness.Start(t, 3, "--groups", "4")
+	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
+	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
+	const rows = 50_000 // a load
+	harness.MustExec(t, conn, "INSERT INTO member SELECT 1, g, repeat('x', 200) || g FROM generate_series(1, $1::int) g", rows)
+	to := 0
+	move := func(objects int) {
+		t.Helper()
+		to = to%4 + 1
+		harness.MustExec(t, other, fmt.Sprintf("MOVE GROUP member WHERE team = 1 TO PARTITION %d", to))
+		waitUntil(t, fmt.Sprintf("partition %d has %d objects, and the others none", to, objects), func() (so bool) {
+			err := conn.QueryRow(ctx, "SELECT bool_and(objects = CASE partition WHEN $1 THEN $2::int ELSE 0 END) AND NOT EXISTS (SELECT FROM ssmr.check_table('member')) FROM ssmr.partitions", to, objects).Scan(&so)
+			return err == nil && so
+		})
+	}
+	move(2 * rows)
+	harness.MustExec(t, conn, "TRUNCATE member; INSERT INTO member SELECT 1, g, 'm' || g FROM generate_series(1, 10) g")
+	for _, step := range []struct {
+		sql     string
+		objects int
+	}{
+		{"BEGIN; CREATE UNIQUE INDEX second ON member (team, upper(email)); ROLLBACK", 20},
+		{"BEGIN; SAVEPOINT s; CREATE UNIQUE INDEX second ON member (team, upper(email)); ROLLBACK TO s; CREATE VIEW v AS SELECT 1; COMMIT", 20},
+		{"BEGIN; CREATE UNIQUE INDEX second ON member (team, upper(email)); DROP INDEX second; COMMIT", 20},
+		{"BEGIN; CREATE UNIQUE INDEX second ON member (team, upper(email)); COMMIT", 30},
+		{"DROP INDEX second", 20},
+		{"CREATE UNIQUE INDEX CONCURRENTLY second ON member (team, upper(email))", 30},
+	} {
+		harness.MustExec(t, conn, step.sql)
+		move(step.objects)
+	}
+	for _, sql := range []string{"CREATE UNIQUE INDEX third ON member (team)", "INSERT INTO member VALUES (1, 11, 'm1')"} {
+		if _, err := other.Exec(ctx, sql); harness.SQLState(err) != "23505" {
+			t.Fatalf("%s: %v", sql, err)
+		}
+		move(30)
+	}
+	var asked string
+	if err := conn.QueryRow(ctx, "EXPLAIN (ANALYZE, FORMAT JSON) INSERT INTO member VALUES (1, 11, 'm11')").Scan(&asked); err != nil || !strings.Contains(asked, `"one partition"`) || strings.Contains(asked, "Across") {
+		t.Errorf("an insert: %s, %v", asked, err)
+	}
+	// The first rows of a group meet in the entry, too.
+	for team := 2; team < 30; team++ {
+		errs := make(chan error, 2)
+		for id, c := range []*pgx.Conn{conn, other} {
+			go func() {
+				_, err := c.Exec(ctx, fmt.Sprintf("BEGIN ISOLATION LEVEL READ COMMITTED; INSERT INTO member VALUES (%d, %d, 'first') ON CONFLICT (team, email) DO NOTHING; COMMIT", team, id))
+				errs <- err
+			}()
+		}
+		if err := errors.Join(<-errs, <-errs); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var first int
+	if err := conn.QueryRow(ctx, "SELECT count(*) FROM member WHERE email = 'first'").Scan(&first); err != nil || first != 28 {
+		t.Errorf("28 groups have %d first rows, %v", first, err)
+	}
 }

@@ -17,7 +17,7 @@ const (
 )
 
 // constraints is traffic of two tables: things refer to their owners, live in groups by them, and have labels that
-// no two have. Whoever looks finds that so, and who is refused finds the reason.
+// no two have (two indexes say so, one of them within each group). Whoever looks finds that so, and who is refused finds the reason.
 type constraints struct{}
 
 func newConstraints() *constraints { return &constraints{} }
@@ -27,7 +27,7 @@ func (*constraints) setup(ctx context.Context, conn *pgx.Conn, w *world) error {
 		return err
 	}
 	w.grouped["thing"] = true
-	_, err := conn.Exec(ctx, "CREATE TABLE thing (id bigint REFERENCES owner ON DELETE CASCADE, n bigint, label bigint UNIQUE, PRIMARY KEY (id, n))"+
+	_, err := conn.Exec(ctx, "CREATE TABLE thing (id bigint REFERENCES owner ON DELETE CASCADE, n bigint, label bigint, UNIQUE (label, id), UNIQUE (label), PRIMARY KEY (id, n))"+
 		" WITH (placement = 'least_loaded', 'placement.group' = 'id')")
 	return err
 }

@@ -19,7 +19,11 @@ func (m *Partition) GroupSize(ctx context.Context, group object.ID, room *int) (
 	if err != nil {
 		return stored.Size{}, false, err
 	}
-	for _, span := range m.Published.Load().GroupSpans(group) {
+	schema := m.Published.Load()
+	for _, span := range schema.GroupSpans(group) {
+		if schema.Tables[span.Start.Table()].Desc.IndexEntries {
+			continue
+		}
 		w, err := state.Walk(span, false)
 		if err != nil {
 			return stored.Size{}, false, err
