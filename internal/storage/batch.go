@@ -254,6 +254,25 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return newIterator(store, b.b, b.content.prefix, b.part, lower, upper)
 }
 
+// NewScan is NewIterator for who reads a range piece by piece, and writes much elsewhere in between. What was committed last stays
+// gathered, so that Pebble gets it in large sorted batches; for that each call looks at all of it.
+func (b *Batch) NewScan(lower, upper []byte) (*Iterator, error) {
+	if err := b.readable(); err != nil {
+		return nil, err
+	}
+	r := keyRange{}
+	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
+	if len(b.runs) > 0 || b.touches(r) {
+		return b.NewIterator(lower, upper)
+	}
+	store := b.space.store
+	if err := store.enter(); err != nil {
+		return nil, err
+	}
+	defer store.leave()
+	return b.content.scan(store, r, b.part, lower, upper)
+}
+
 func (b *Batch) readable() error {
 	switch {
 	case b.err != nil:

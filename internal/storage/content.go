@@ -150,6 +150,41 @@ func (c *content) writeThrough(s *Store) error {
 	return c.moveAll(s)
 }
 
+// scan makes an iterator over Pebble and a copy of the recent changes in its range. The caller has entered the store.
+func (c *content) scan(s *Store, r keyRange, part, lower, upper []byte) (*Iterator, error) {
+	c.moving.Lock() // so nothing is leaving
+	defer c.moving.Unlock()
+	c.mu.RLock()
+	ingesting := len(c.recent.ingested) > 0
+	c.mu.RUnlock()
+	if ingesting {
+		if err := c.moveRecent(s); err != nil {
+			return nil, err
+		}
+	}
+	copied := s.db.NewIndexedBatch()
+	c.mu.RLock()
+	changes := &c.recent.changes
+	c.order = c.order[:0]
+	for n := range changes.list {
+		if r.has(changes.keyOf(&changes.list[n])) {
+			c.order = append(c.order, uint32(n))
+		}
+	}
+	err := changes.write(copied, c.order)
+	c.mu.RUnlock()
+	var it *Iterator
+	if err == nil {
+		it, err = newIterator(s, copied, c.prefix, part, lower, upper)
+	}
+	if err != nil {
+		_ = copied.Close()
+		return nil, err
+	}
+	it.copied = copied
+	return it, nil
+}
+
 // moveAll returns when Pebble has all that was committed before the call. The caller has entered the store.
 func (c *content) moveAll(s *Store) error {
 	c.moving.Lock()

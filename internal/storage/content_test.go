@@ -116,6 +116,9 @@ func (h *history) commit(random *rand.Rand, key func() string) {
 			}
 		}
 	}
+	if random.IntN(4) == 0 {
+		h.scan(b, key(), key(), next)
+	}
 	h.mu.Lock()
 	h.states = append(h.states, next)
 	h.mu.Unlock()
@@ -123,6 +126,23 @@ func (h *history) commit(random *rand.Rand, key func() string) {
 		h.t.Fatal(err)
 	}
 	h.done.Store(int64(n))
+}
+
+// scan checks that NewScan finds what is in a range.
+func (h *history) scan(b *storage.Batch, from, to string, state map[string]string) {
+	from, to = min(from, to), max(from, to)+"+"
+	it, err := b.NewScan([]byte(from), []byte(to))
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	got, want := make(map[string]string), maps.Clone(state)
+	for ok := it.First(); ok; ok = it.Next() {
+		got[string(it.Key())] = string(it.Value())
+	}
+	maps.DeleteFunc(want, func(k, _ string) bool { return k < from || k >= to })
+	if err := it.Close(); err != nil || !maps.Equal(got, want) {
+		h.t.Errorf("a scan from %s to %s finds %d keys (%v), should be %d, or other values", from, to, len(got), err, len(want))
+	}
 }
 
 // Whoever reads sees what one commit has left, and none before the last one that had

@@ -14,6 +14,7 @@ type Iterator struct {
 	prefix  *prefix
 	part    []byte
 	shared  *sharedSnapshot // that takes the iterator back; nil: none
+	copied  *pebble.Batch   // that it reads beside the store, and closes; nil: none
 	buf     []byte
 	err     error
 	refused bool // by a Meter, in the midst of a move
@@ -101,6 +102,9 @@ func (i *Iterator) Close() error {
 		if err := classify(i.it.Close()); i.err == nil {
 			i.err = err
 		}
+	}
+	if i.copied != nil {
+		_ = i.copied.Close()
 	}
 	i.it = nil
 	i.store.handles.Add(-1)

@@ -251,7 +251,7 @@ func (x *entry) removeHidden(c *stored.Copy, room *room) error {
 		if s.End = min(s.End, c.Upto); s.Start >= s.End {
 			continue
 		}
-		if err := x.scanStored(s, nil, true, func(cell *writes.Cell, size int) (bool, error) {
+		if err := x.scanStored(x.batch.NewIterator, s, nil, true, func(cell *writes.Cell, size int) (bool, error) {
 			if !room.left() {
 				return false, errNoRoom
 			}

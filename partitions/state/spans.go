@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
@@ -11,12 +12,13 @@ import (
 // that are changed belong to the iterator until they are replaced, so that only drop
 // can take them back.
 func (x *entry) Scan(s command.Span, each func(*writes.Cell, int) (bool, error)) error {
-	return x.scanStored(s, x.m.hidden, false, each)
+	return x.scanStored(x.batch.NewIterator, s, x.m.hidden, false, each)
 }
 
 // scanStored is Scan of all objects but some, from the last one on where reverse is set.
-func (x *entry) scanStored(s command.Span, hidden objects.Hidden, reverse bool, each func(*writes.Cell, int) (bool, error)) (err error) {
-	it, err := x.batch.NewIterator(objects.AppendKey(nil, s.Start), objects.AppendKey(nil, s.End))
+func (x *entry) scanStored(open func(lower, upper []byte) (*storage.Iterator, error), s command.Span, hidden objects.Hidden, reverse bool,
+	each func(*writes.Cell, int) (bool, error)) (err error) {
+	it, err := open(objects.AppendKey(nil, s.Start), objects.AppendKey(nil, s.End))
 	if err != nil {
 		return writes.StorageError(err)
 	}
