@@ -137,7 +137,9 @@ func (d *driver) transfer(b *batch) *command.Departed {
 func (d *driver) departure(b *batch) *command.Depart {
 	depart := &command.Depart{Move: b.move, To: b.to, Objects: b.ids, Spans: d.machine.groupSpans(b)}
 	if len(depart.Spans) > 0 && b.to != 0 {
-		depart.Rows, depart.CopyOnly = stepRows, b.step == copyStep
+		if depart.Rows, depart.CopyOnly = stepRows, b.step == copyStep; depart.CopyOnly {
+			depart.Rows = d.pace.copyRows()
+		}
 	}
 	return depart
 }

@@ -9,15 +9,15 @@ import (
 
 // A large group is copied in steps, and what is left of it is discarded in steps. Nobody waits for them, but they take time of the
 // machines. Where the processors are busy a pause of up to restFor steps follows each, so that others have most of that time: they lose
-// somewhat more than the share that the steps take, since stores have work with the rows afterwards.
+// about three times the share that the steps take, since stores flush and compact more often.
 const (
 	// stepRows take some milliseconds of each replica's time. A group that has no more moves in one step.
 	stepRows    = 512
-	restFor     = 12
-	longestRest = 500 * time.Millisecond
+	restFor     = 15
+	longestRest = 650 * time.Millisecond
 	// A group that grows faster than it is copied would never arrive: with each restHalfLife for which steps have followed each other,
 	// within longestGap, pauses become half as long.
-	restHalfLife = 20 * time.Minute
+	restHalfLife = 30 * time.Minute
 	longestGap   = time.Minute
 	// Nor would one whose rows are written faster: pauses also halve with each halfSteps that try to catch up. While these make progress
 	// they do so only gainingHalves times: behind steps without pauses the group's writers would queue up.
@@ -41,6 +41,17 @@ func (p *pace) switched() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.late = 0
+}
+
+// copyRows is how many rows the next step of a copy may take. Those that catch up read each from a block of its own, maybe from the disk,
+// while the log waits: they take fewer, unless they have stalled often.
+func (p *pace) copyRows() uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.late > 0 && p.late < (gainingHalves+1)*halfSteps {
+		return stepRows / 2
+	}
+	return stepRows
 }
 
 // took notes how long a step has taken, and how it has left its copy, and returns how long to wait for the next one. Groups that move side by side

@@ -58,15 +58,15 @@ func TestPaceCatchesUp(t *testing.T) {
 		rest = p.took(step, command.CatchingUp, now)
 		now = now.Add(step + rest)
 	}
-	if rest != restFor*step>>gainingHalves {
-		t.Errorf("the pause is %v while it gains", rest)
+	if rest != restFor*step>>gainingHalves || p.copyRows() >= stepRows {
+		t.Errorf("the pause is %v while it gains, and a step has %d rows", rest, p.copyRows())
 	}
 	for range 20 * halfSteps {
 		rest = p.took(step, command.Stalled, now)
 		now = now.Add(step + rest)
 	}
-	if rest > time.Microsecond {
-		t.Errorf("the pause is %v in the end", rest)
+	if rest > time.Microsecond || p.copyRows() != stepRows {
+		t.Errorf("the pause is %v in the end, and a step has %d rows", rest, p.copyRows())
 	}
 	p.switched()
 	if rest := p.took(step, command.Stalled, now); rest != restFor*step {
