@@ -102,14 +102,20 @@ func groupsAlone(last *catalog.Table) *catalog.Table {
 	return &d
 }
 
-// members lists the tables that have objects in the groups of a number, those of index entries among them; ascending by id.
+// members lists the tables that have objects in the groups of a number, those of index entries among them; ascending by id. An index
+// that is being dropped counts for as long as that can be taken back.
 func (s *state) members(group object.TableID) []*catalog.Table {
 	list := catalog.Members(s.tables, group)
 	for _, t := range list {
 		list = append(list, t.EntryTablesInGroups()...)
 	}
+	for _, j := range s.jobs {
+		if j.Kind == jobAlter && j.Phase < phaseInstall && j.Base.Placement.Group.ID == group {
+			list = append(list, j.Base.EntryTablesInGroups()...)
+		}
+	}
 	slices.SortFunc(list, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) })
-	return list
+	return slices.CompactFunc(list, func(a, b *catalog.Table) bool { return a.ID == b.ID })
 }
 
 // tablesOf lists the table of a number, or the members of its groups.

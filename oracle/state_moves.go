@@ -71,7 +71,7 @@ func (t *tx) batchBounds() func(object.TableID) int {
 		if members == nil {
 			members = make(map[object.TableID]int)
 			for _, table := range t.tables {
-				members[table.Placement.Group.ID]++
+				members[table.Placement.Group.ID] += 1 + len(table.EntryTablesInGroups())
 			}
 		}
 		return max(1, maxBatchObjects/max(1, members[id]))

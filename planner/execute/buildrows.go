@@ -195,18 +195,21 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 			return false, err
 		}
 		print.Use(n.of)
-		made := make(map[object.ID][]datum.Datum, len(rows))
+		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]footprint.Place)
 		for i := range rows {
 			id, values, err := n.heldEntry(ctx, sub, rows[i].values)
 			if err != nil || made[id] != nil { // it is looked whether that is so still
 				return false, nil
 			}
-			if id != "" {
-				made[id] = values
+			if id == "" {
+				continue
+			}
+			if made[id] = values; x.InGroup {
+				places[id] = footprint.Place{Location: rows[i].at}
 			}
 		}
 		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions find them faster so
-			print.Read(id, footprint.Place{}, 0, command.Used{})
+			print.Read(id, places[id], 0, command.Used{})
 			print.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
 	}

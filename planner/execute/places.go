@@ -108,6 +108,8 @@ func (j *job) renew(ctx context.Context, tx *Transaction, tries int) error {
 	t := snap.Tables[j.table.ID]
 	if own := tx.own(j.table.ID); own != nil {
 		t = own
+	} else if j.table.IndexEntries { // its descriptor never changes
+		t = j.table
 	}
 	if t == nil || t.Version != j.table.Version || t.Fenced || tries >= maxChoices {
 		return ErrReplan

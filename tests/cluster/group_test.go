@@ -303,6 +303,7 @@ func TestStatementsOfOneGroup(t *testing.T) {
 func TestRulesHoldForGroups(t *testing.T) {
 	conn := harness.Connect(t, harness.Start(t, 1).Nodes[0])
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')")
+	harness.MustExec(t, conn, "CREATE UNIQUE INDEX ON message ((room * 100 + id))") // some entries are at home in partition 2
 	harness.MustExec(t, conn, "ALTER PARTITION 2 SET (accepting = false)")
 	harness.MustExec(t, conn, "ALTER PARTITION 3 SET (labels = 'region=eu')")
 	harness.MustExec(t, conn, "INSERT INTO message SELECT g % 20, g FROM generate_series(0, 59) g")
@@ -388,9 +389,9 @@ func TestGroupsAsTheyAreSeen(t *testing.T) {
 func TestUniqueEntriesLiveInGroups(t *testing.T) {
 	cluster := harness.Start(t, 3, "--groups", "4")
 	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
-	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
-	const rows = 50_000 // a load
-	harness.MustExec(t, conn, "INSERT INTO member SELECT 1, g, repeat('x', 200) || g FROM generate_series(1, $1::int) g", rows)
+	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, about text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
+	const rows = 4500 // a load
+	harness.MustExec(t, conn, "INSERT INTO member SELECT 1, g, 'm' || g, repeat('x', 4000) FROM generate_series(1, $1::int) g", rows)
 	to := 0
 	move := func(objects int) {
 		t.Helper()

@@ -1,0 +1,32 @@
+package oracle
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// TestEntriesMoveUntilTheirIndexIsGone holds that a move takes the entries of an index along whose drop can still be taken back.
+func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
+	index := func(entries object.TableID) catalog.Index {
+		return catalog.Index{Keys: []catalog.IndexKey{{Column: 1}, {Column: 0}}, Unique: true, InGroup: true, Entries: entries}
+	}
+	base := &catalog.Table{ID: 12, Columns: make([]catalog.Column, 2), PrimaryKey: []int{0}, Indexes: []catalog.Index{index(13), index(11)}}
+	base.Placement.Group = catalog.Group{ID: 10, Columns: 1}
+	fenced := *base
+	fenced.Indexes, fenced.Fenced = base.Indexes[:1], true
+	s := newState()
+	s.tables[base.ID] = &fenced
+	for p, want := range map[phase][]object.TableID{phaseFence: {11, 12, 13}, phaseVerify: {11, 12, 13}, phaseInstall: {12, 13}} {
+		s.jobs[1] = &job{Kind: jobAlter, Phase: p, Base: base, Table: &fenced}
+		var got []object.TableID
+		for _, member := range s.members(10) {
+			got = append(got, member.ID)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("in phase %d the groups have objects of tables %v, not %v", p, got, want)
+		}
+	}
+}
