@@ -100,7 +100,7 @@ func (p *Plan) types(say func(name string, value any)) {
 
 // atomicity says how what is done in several partitions is one step.
 func (p *Plan) atomicity(f *Facts) string {
-	if !p.severalSteps() && len(f.Apart) == 0 || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
+	if !p.severalSteps() && len(f.Apart) == 0 && (len(f.Index) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
 		if f.Prefix {
 			return "one partition, the home of all rows"
 		}
