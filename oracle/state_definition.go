@@ -57,7 +57,7 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 		}
 		for i := range c.Change.Set {
 			d := &c.Change.Set[i]
-			if r.Err, busy = t.refuseDefinition(d); r.Err != nil || busy {
+			if r.Err, busy = t.refuseDefinition(d, c.Change.Set); r.Err != nil || busy {
 				return busy
 			}
 		}
@@ -72,8 +72,8 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 	})
 }
 
-// refuseDefinition refuses a definition whose name is taken, or which was made from another one than there is.
-func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
+// refuseDefinition refuses a definition whose name is taken, or which was made from another one than there is. all are set with it.
+func (t *tx) refuseDefinition(d *catalog.Definition, all []catalog.Definition) (err *pgerror.Error, busy bool) {
 	old := t.definitions[d.OID]
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version):
@@ -90,8 +90,10 @@ func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy b
 			return nil, true
 		}
 	}
-	if old != nil && d.Domain != nil && t.domainLags(d) {
-		return errDefinitionChanged(), false
+	if d.Domain != nil {
+		if below := catalog.TypeNumber(d.Domain.Below()); old == nil && below != 0 && t.definitions[below] == nil || old != nil && t.domainLags(d, all) {
+			return errDefinitionChanged(), false
+		}
 	}
 	if old != nil && old.FullName() == d.FullName() {
 		return nil, false
@@ -184,7 +186,7 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 		}
 	}
 	for id, d := range t.definitions {
-		if d.Domain != nil && !gone[id] && gone[catalog.TypeNumber(d.Domain.Base)] {
+		if d.Domain != nil && !gone[id] && gone[catalog.TypeNumber(d.Domain.Below())] {
 			return errDefinitionChanged()
 		}
 	}
@@ -193,10 +195,14 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 
 // domainLags reports whether a column has other conditions than its domain will have: who changes a domain has changed the
 // tables that he knows of.
-func (t *tx) domainLags(d *catalog.Definition) bool {
+func (t *tx) domainLags(d *catalog.Definition, all []catalog.Definition) bool {
 	for _, table := range t.tables {
 		if slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
-			return !c.Dropped && c.Domain != nil && c.Domain.OID == d.OID && !catalog.SameConditions(c.Domain.Checks, d.Domain.Checks)
+			if c.Dropped || c.Domain == nil {
+				return false
+			}
+			chain := catalog.ChainOf(c.Domain.OID, t.definitions, all...)
+			return chain.Has(d.OID) && !catalog.SameConditions(c.Domain.Checks, chain.Checks())
 		}) {
 			return true
 		}
@@ -215,7 +221,7 @@ func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 		if c.Domain == nil || c.Dropped || base != nil && i < len(base.Columns) && base.Columns[i].Domain != nil {
 			continue
 		}
-		if d := t.definitions[c.Domain.OID]; d == nil || !catalog.SameConditions(d.Domain.Checks, c.Domain.Checks) {
+		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameConditions(chain.Checks(), c.Domain.Checks) {
 			return errDefinitionChanged()
 		}
 	}

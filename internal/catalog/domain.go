@@ -12,7 +12,9 @@ import (
 // Domain is what the definition of a domain says. Values of a domain are of its base type wherever they are
 // computed and kept; its conditions are tested where a value becomes one of the domain.
 type Domain struct {
-	Base    datum.Type `json:"base"`
+	Base datum.Type `json:"base"`
+	// Over is the domain that it was made of, whose conditions hold for it too; 0: it was made of Base.
+	Over    object.OID `json:"over,omitempty"`
 	Default *Default   `json:"default,omitempty"`
 	// Checks are over a row of one column, VALUE. One without a name is NOT NULL.
 	Checks []Check `json:"checks,omitempty"`
@@ -20,6 +22,54 @@ type Domain struct {
 
 // NotNull reports whether values of the domain cannot be NULL.
 func (d *Domain) NotNull() bool { return len(d.Checks) > 0 && d.Checks[0].Name == "" }
+
+// Below is the type that the domain was made of.
+func (d *Domain) Below() datum.Type {
+	if d.Over != 0 {
+		return datum.Type{OID: uint32(d.Over), Mod: -1}
+	}
+	return d.Base
+}
+
+// MaxDomainDepth bounds the domains of a DomainChain.
+const MaxDomainDepth = 16
+
+// DomainChain is a domain with those that it was made of, the lowest one first.
+type DomainChain []*Definition
+
+// ChainOf finds that of a domain; it is empty where there is no such one. changed are definitions that take the places of others.
+func ChainOf(id object.OID, definitions map[object.OID]*Definition, changed ...Definition) (chain DomainChain) {
+	for id != 0 && len(chain) < MaxDomainDepth {
+		d := definitions[id]
+		if i := slices.IndexFunc(changed, func(c Definition) bool { return c.OID == id }); i >= 0 {
+			d = &changed[i]
+		}
+		if d == nil || d.Domain == nil {
+			return nil
+		}
+		chain, id = slices.Insert(chain, 0, d), d.Domain.Over
+	}
+	return chain
+}
+
+// Has reports whether a domain is one of them.
+func (c DomainChain) Has(id object.OID) bool {
+	return slices.ContainsFunc(c, func(d *Definition) bool { return d.OID == id })
+}
+
+// Checks are the conditions of all, in the order in which they are tested.
+func (c DomainChain) Checks() (all []Check) {
+	for _, d := range c {
+		for _, check := range d.Domain.Checks {
+			if check.Name != "" {
+				all = append(all, check)
+			} else if len(all) == 0 || all[0].Name != "" {
+				all = slices.Insert(all, 0, check)
+			}
+		}
+	}
+	return all
+}
 
 // ColumnDomain is the domain that a column was declared with. It has the domain's conditions, since
 // partitions do not know definitions: who changes them changes the tables, too.

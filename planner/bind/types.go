@@ -63,7 +63,11 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 	}
 	b.naming.noteName(n, catalog.NameUse{Type: d.OID})
 	if d.Domain != nil {
-		domain := &catalog.ColumnDomain{OID: d.OID, Checks: d.Domain.Checks, Array: len(n.Bounds) > 0}
+		chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
+		for _, below := range chain[:max(len(chain)-1, 0)] {
+			b.definitions = append(b.definitions, below.Ref())
+		}
+		domain := &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: len(n.Bounds) > 0}
 		if !domain.Array {
 			return d.Domain.Base, domain, nil
 		}

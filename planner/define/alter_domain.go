@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -128,33 +129,43 @@ func (a *domainAlterer) missing(name ast.Ident) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of domain %q does not exist", name.Name, a.old.Name)
 }
 
-// tables are the changes of the tables that have columns of the domain.
+// tables are the changes of the tables that have columns of the domain, or of those that were made of it.
 func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 	old, now := a.old.Domain, a.next.Domain
 	same := catalog.SameConditions(old.Checks, now.Checks)
+	checks := make(map[object.OID][]catalog.Check) // of all these domains
+	for id := range a.Config.Catalog.Definitions {
+		if chain := catalog.ChainOf(id, a.Config.Catalog.Definitions, *a.next); chain.Has(a.old.OID) {
+			checks[id] = chain.Checks()
+		}
+	}
 	for _, t := range a.Config.Catalog.Tables {
 		if err := a.Interrupted(); err != nil {
 			return nil, err
 		}
-		if !same && castsTo(t, a.old.OID) {
+		if !same && castsTo(t, checks) {
 			return nil, pgerror.NotSupported("ALTER DOMAIN while a definition of table \"%s\" casts to it", t.Name)
 		}
 		var next *catalog.Table
 		var columns []int
 		for i := range t.Columns {
 			c := &t.Columns[i]
-			if c.Dropped || c.Domain == nil || c.Domain.OID != a.old.OID {
+			if c.Dropped || c.Domain == nil {
+				continue
+			}
+			conditions, changes := checks[c.Domain.OID]
+			if !changes {
 				continue
 			}
 			if next == nil {
 				next = clone(t)
 			}
 			c = &next.Columns[i]
-			c.Domain = &catalog.ColumnDomain{OID: a.old.OID, Checks: now.Checks, Array: c.Domain.Array}
+			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array}
 			if c.Domain.Array && a.added != nil {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
 			}
-			if sameDefault(c.Default, old.Default) && !c.Serial && !c.Domain.Array {
+			if c.Domain.OID == a.old.OID && sameDefault(c.Default, old.Default) && !c.Serial && !c.Domain.Array {
 				c.Default = now.Default
 			}
 			if a.added != nil {
@@ -207,9 +218,8 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 	return v, err
 }
 
-// castsTo reports whether an expression that a table's definition has makes values of a domain: it has the conditions, too.
-func castsTo(t *catalog.Table, domain object.OID) bool {
-	arrays := (&catalog.ColumnDomain{OID: domain, Array: true}).Type()
+// castsTo reports whether an expression that a table's definition has makes values of one of some domains: it has the conditions, too.
+func castsTo(t *catalog.Table, domains map[object.OID][]catalog.Check) bool {
 	var stored [][]byte
 	add := func(d *catalog.Default) {
 		if d != nil {
@@ -242,8 +252,9 @@ func castsTo(t *catalog.Table, domain object.OID) bool {
 		found := false
 		if x, err := expr.Decode(encoded); err == nil {
 			expr.Walk(x, func(x expr.Expr) bool {
-				d, is := x.(*expr.Domain)
-				found = found || is && (d.OID == uint32(domain) || d.OID == arrays.OID)
+				if d, is := x.(*expr.Domain); is && !found {
+					_, found = domains[catalog.TypeNumber(datum.Type{OID: d.OID, Mod: -1})]
+				}
 				return !found
 			})
 		}

@@ -82,13 +82,11 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 		goes[d.OID] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
-		x := snap.Definitions[id]
-		if x.Domain == nil || goes[id] || snap.SchemaByID(x.Schema) == nil {
-			continue
-		}
-		if of := snap.Type(x.Domain.Base); of != nil && goes[of.OID] {
-			goes[id] = true
-			list = append(list, dependent{definition: x, name: d.describedDefinition(x), on: d.describedDefinition(of)})
+		for _, x := range catalog.ChainOf(id, snap.Definitions) {
+			if of := snap.Type(x.Domain.Below()); of != nil && goes[of.OID] && !goes[x.OID] && snap.SchemaByID(x.Schema) != nil {
+				goes[x.OID] = true
+				list = append(list, dependent{definition: x, name: d.describedDefinition(x), on: d.describedDefinition(of)})
+			}
 		}
 	}
 	tables := slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })

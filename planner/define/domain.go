@@ -28,13 +28,19 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if below != nil {
-		return nil, pgerror.NotSupported("a domain over a domain").At(s.Type.Position())
-	}
 	if err := b.checkRoom(); err != nil {
 		return nil, err
 	}
 	d.Domain = &catalog.Domain{Base: base}
+	if below != nil {
+		if below.Array {
+			return nil, pgerror.NotSupported("a domain over arrays of a domain").At(s.Type.Position())
+		}
+		if len(catalog.ChainOf(below.OID, b.Config.Catalog.Definitions)) == catalog.MaxDomainDepth {
+			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "at most %d domains can be made of each other", catalog.MaxDomainDepth)
+		}
+		d.Domain.Over, d.Domain.Default = below.OID, b.domainDefault(below)
+	}
 	if err := b.domainConstraints(&d, s.Constraints); err != nil {
 		return nil, err
 	}

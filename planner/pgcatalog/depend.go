@@ -51,7 +51,7 @@ func pgDepend(r *rows) {
 		}
 	}
 	for _, d := range r.domains() { // dumps have types in the order of their names otherwise
-		if base := r.Type(d.Domain.Base); base != nil && !r.depend([]dependency{{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"}}) {
+		if base := r.Type(d.Domain.Below()); base != nil && !r.depend([]dependency{{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"}}) {
 			return
 		}
 	}

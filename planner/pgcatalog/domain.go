@@ -12,7 +12,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 	base := s.typeRow(d.Domain.Base.OID)
 	array, _ := datum.Type{OID: uint32(d.OID), Mod: -1}.Array()
 	values := map[string]datum.Datum{
-		"typname": text(d.Name), "typtype": text("d"), "typarray": integer(array.OID), "typbasetype": integer(d.Domain.Base.OID), "typtypmod": integer(d.Domain.Base.Mod),
+		"typname": text(d.Name), "typtype": text("d"), "typarray": integer(array.OID), "typbasetype": integer(d.Domain.Below().OID), "typtypmod": integer(d.Domain.Below().Mod),
 		"typnotnull": datum.NewBool(d.Domain.NotNull()), "typinput": integer(2597), "typreceive": integer(2598),
 	}
 	for _, same := range [...]string{"typlen", "typbyval", "typalign", "typstorage", "typcategory", "typcollation", "typoutput", "typsend", "typdelim"} {
@@ -78,7 +78,7 @@ func (s *Source) domainCheck(oid uint32) *catalog.Check {
 func infoDomains(r *rows) {
 	for _, d := range r.domains() {
 		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
-		r.typeColumns(d.Domain.Base)
+		r.typeColumns(d.Domain.Below())
 		if def := d.Domain.Default; def != nil {
 			r.set("domain_default", text(r.definition(nodeTree(def.Expr, def.Text), false)))
 		}

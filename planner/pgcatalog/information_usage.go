@@ -48,7 +48,7 @@ func infoColumnDomainUsage(r *rows) {
 // infoDomainUdtUsage is information_schema.domain_udt_usage: the types below domains.
 func infoDomainUdtUsage(r *rows) {
 	for _, d := range r.domains() {
-		schema, name := r.udtName(d.Domain.Base)
+		schema, name := r.udtName(d.Domain.Below())
 		r.inSchema("udt", schema, name)
 		r.inSchema("domain", r.SchemaName(d.Schema), d.Name)
 		if !r.pass() {
