@@ -248,7 +248,7 @@ func TestLargeGroupsAreCopied(t *testing.T) {
 			}
 		})
 	}
-	if len(seen) != 4 || seen[command.NotCopied] > 0 {
+	if len(seen) != 5 || seen[command.NotCopied] > 0 {
 		t.Errorf("steps by their states: %v", seen)
 	}
 }

@@ -413,6 +413,9 @@ func (j *job) what() string {
 			n++
 		}
 	}
+	if j.table.IndexEntries {
+		return "an entry of an index"
+	}
 	if n == 1 {
 		return "an object of table \"" + j.table.Name + "\""
 	}

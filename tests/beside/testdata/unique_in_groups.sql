@@ -59,3 +59,4 @@ INSERT INTO cell VALUES (1, 'x', 4, 3);
 ALTER TABLE cell ALTER v DROP DEFAULT /*ssmr , SET ('placement.group' = 'b') ssmr*/;
 INSERT INTO cell VALUES (1, 'x', 4, 3);
 SELECT id, team, email, n, seat FROM member ORDER BY id;
+DROP TABLE badge, member, cell;
