@@ -26,6 +26,8 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 		}
 		if domain == nil {
 			t = t.WithMod(-1) // PostgreSQL, too, reads char(3) as bpchar here
+		} else {
+			t = domain.Type()
 		}
 		st.declared = append(st.declared, t)
 	}

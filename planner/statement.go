@@ -176,7 +176,17 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 // described takes over what a plan says of the statement.
 func (st *statement) described(p *plan.Plan) {
 	st.about = session.Statement{Params: p.Inputs, Columns: p.Columns}
-	st.declared = p.Params
+	if !slices.ContainsFunc(st.declared, datum.Type.OfUser) {
+		st.declared = p.Params
+		return
+	}
+	declared := slices.Clone(p.Params)
+	for i, t := range st.declared[:min(len(st.declared), len(declared))] {
+		if t.OfUser() { // of a domain the plan has the type below
+			declared[i] = t
+		}
+	}
+	st.declared = declared
 }
 
 // passes refuses, in a transaction that has failed, what does not end it.

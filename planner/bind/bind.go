@@ -126,7 +126,7 @@ func Deferred(stmt ast.Statement) bool {
 // New begins to bind a statement: names are looked up, and expressions bound, for the plan that Finish
 // completes.
 func New(ctx context.Context, c Config) *Binder {
-	b := &Binder{Config: c, params: expr.NewParamTypes(c.Params), where: make(map[*expr.Column]int)}
+	b := &Binder{Config: c, params: c.paramTypes(), where: make(map[*expr.Column]int)}
 	if c.Format != nil {
 		b.format = *c.Format
 	}

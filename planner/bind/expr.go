@@ -256,6 +256,11 @@ func (b *Binder) param(e *ast.Param, p *Clause) (expr.Expr, error) {
 	if err != nil {
 		return nil, At(err, e)
 	}
+	if e.Number <= len(b.Config.Params) {
+		if d, array := b.Config.domainOf(b.Config.Params[e.Number-1]); d != nil {
+			return b.ofDomain(x, b.useDomain(d, array))
+		}
+	}
 	return x, nil
 }
 

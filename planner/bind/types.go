@@ -2,6 +2,7 @@ package bind
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -63,11 +64,7 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 	}
 	b.naming.noteName(n, catalog.NameUse{Type: d.OID})
 	if d.Domain != nil {
-		chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
-		for _, below := range chain[:max(len(chain)-1, 0)] {
-			b.definitions = append(b.definitions, below.Ref())
-		}
-		domain := &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: len(n.Bounds) > 0}
+		domain := b.useDomain(d, len(n.Bounds) > 0)
 		if !domain.Array {
 			return d.Domain.Base, domain, nil
 		}
@@ -198,4 +195,43 @@ func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 		passed = append(passed, name)
 	}
 	return nil
+}
+
+// useDomain has the plan depend on a domain and on those below it, and returns the conditions of all.
+func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
+	chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
+	for _, one := range chain {
+		b.definitions = append(b.definitions, one.Ref())
+	}
+	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
+}
+
+// domainOf finds the domain that a type is, or has arrays of; nil: there is none.
+func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
+	if !t.OfUser() {
+		return nil, false
+	}
+	if d = c.Catalog.Definitions[catalog.TypeNumber(t)]; d == nil || d.Domain == nil {
+		return nil, false
+	}
+	_, array = t.Elem()
+	return d, array
+}
+
+// paramTypes begins with the declared parameters. One of a domain is of the type below that.
+func (c *Config) paramTypes() *expr.ParamTypes {
+	types := c.Params
+	for i, t := range c.Params {
+		d, array := c.domainOf(t)
+		if d == nil {
+			continue
+		}
+		if &types[0] == &c.Params[0] {
+			types = slices.Clone(types)
+		}
+		if types[i] = d.Domain.Base; array {
+			types[i], _ = d.Domain.Base.Array()
+		}
+	}
+	return expr.NewParamTypes(types)
 }

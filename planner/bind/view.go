@@ -326,7 +326,7 @@ func (b *Binder) definition(s *ast.Select, n *naming) (query, error) {
 	defer func() { b.needs = needs }()
 	defer b.optimizer.Forget(b.optimizer.Expressions()) // the query is run by those who read the view
 	defer b.apart(n, b.literals)()
-	b.needs, b.params = nil, expr.NewParamTypes(b.Config.Params) // of a prepared query
+	b.needs, b.params = nil, b.Config.paramTypes() // of a prepared query
 	q, err := b.query(s, nil, nil)
 	if err != nil {
 		return q, err
