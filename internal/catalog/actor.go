@@ -66,7 +66,7 @@ type Need struct {
 	OID    object.OID
 	Class  Class
 	Rights privilege.Set
-	// Any says that one of the rights is enough.
+	// Any says that one of the rights is enough; of a role, that the actor need not inherit from it.
 	Any bool
 	// Columns are those of a table that the statement names: where the rights are not given on
 	// the table, they may be given on all of these, or on any column where there are none.
@@ -90,7 +90,7 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 		return nil
 	}
 	if n.Class == RoleClass {
-		if role := a.in.RoleByID(object.RoleID(n.OID)); role != nil && !a.Has(role.ID) {
+		if role := a.in.RoleByID(object.RoleID(n.OID)); role != nil && !a.Has(role.ID) && !(n.Any && a.in.Member(a.ID, role.ID)) {
 			return pgerror.New(pgerror.InsufficientPrivilege, "must be member of role \"%s\"", role.Name)
 		}
 		return nil

@@ -28,7 +28,12 @@ func (b *Binder) NeedOwner(id object.OID, c catalog.Class) {
 	b.NeedOf(catalog.Need{OID: id, Class: c, Owner: true})
 }
 
-// NeedMember notes that who executes the plan must be a member of a role.
+// NeedMembership is NeedMember where a member does as well who does not inherit.
+func (b *Binder) NeedMembership(role object.RoleID) {
+	b.NeedOf(catalog.Need{OID: object.OID(role), Class: catalog.RoleClass, Owner: true, Any: true})
+}
+
+// NeedMember notes that who executes the plan must have the privileges of a role.
 func (b *Binder) NeedMember(role object.RoleID) {
 	b.NeedOwner(object.OID(role), catalog.RoleClass)
 }
@@ -64,7 +69,8 @@ func (b *Binder) NeedOf(n catalog.Need) *catalog.Need {
 // note is NeedOf for a need that says whose it is.
 func (b *Binder) note(n catalog.Need) *catalog.Need {
 	for i := range b.needs {
-		if have := &b.needs[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View {
+		if have := &b.needs[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View &&
+			(n.Class != catalog.RoleClass || have.Any == n.Any) {
 			return have
 		}
 	}

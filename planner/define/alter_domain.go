@@ -220,7 +220,16 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 
 // castsTo reports whether an expression that a table's definition has makes values of one of some domains: it has the conditions, too.
 func castsTo(t *catalog.Table, domains map[object.OID][]catalog.Check) bool {
-	var stored [][]byte
+	return findNode(storedIn(t), func(x expr.Expr) (found bool) {
+		if d, is := x.(*expr.Domain); is {
+			_, found = domains[catalog.TypeNumber(datum.Type{OID: d.OID, Mod: -1})]
+		}
+		return found
+	})
+}
+
+// storedIn are the encoded expressions of a table's definition.
+func storedIn(t *catalog.Table) (stored [][]byte) {
 	add := func(d *catalog.Default) {
 		if d != nil {
 			stored = append(stored, d.Expr)
@@ -248,13 +257,16 @@ func castsTo(t *catalog.Table, domains map[object.OID][]catalog.Check) bool {
 		condition(t.Security.Policies[i].Using)
 		condition(t.Security.Policies[i].Check)
 	}
+	return stored
+}
+
+// findNode reports whether one of some encoded expressions has a node that is wanted. It asks no more after the first.
+func findNode(stored [][]byte, wanted func(expr.Expr) bool) bool {
 	return slices.ContainsFunc(stored, func(encoded []byte) bool {
 		found := false
 		if x, err := expr.Decode(encoded); err == nil {
 			expr.Walk(x, func(x expr.Expr) bool {
-				if d, is := x.(*expr.Domain); is && !found {
-					_, found = domains[catalog.TypeNumber(datum.Type{OID: d.OID, Mod: -1})]
-				}
+				found = found || wanted(x)
 				return !found
 			})
 		}

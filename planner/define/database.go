@@ -28,7 +28,7 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		if owner, err = b.holderID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.NeedMember(owner)
+		b.NeedMembership(owner)
 	}
 	if name == b.Config.Database || snap.DatabaseNamed(name) != nil {
 		return nil, pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", name)

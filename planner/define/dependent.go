@@ -89,6 +89,11 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 			}
 		}
 	}
+	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
+		if x := snap.Definitions[id]; x.Domain != nil && !goes[id] && snap.SchemaByID(x.Schema) != nil {
+			list = append(list, d.expressionDependents(storedInDomain(x.Domain), goes, d.describedDefinition(x))...)
+		}
+	}
 	tables := slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
 	for _, t := range tables {
 		if slices.ContainsFunc(gone, func(ref catalog.TableRef) bool { return ref.ID == t.ID }) {
@@ -97,6 +102,7 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 		if snap.SchemaByID(t.Schema) == nil { // another database's, which may have the extension, too
 			continue
 		}
+		listed := len(list)
 		for i := range t.Columns {
 			c, column := &t.Columns[i], catalog.ColumnRef{Table: t.OID, Column: i + 1}
 			name, of := "column "+c.Name+" of table "+d.Shown(t), snap.Type(c.Type)
@@ -110,8 +116,38 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 				list = append(list, dependent{column: column, undefault: true, name: "default value for " + name, on: d.describedDefinition(snap.Definitions[c.Sequence])})
 			}
 		}
+		if len(list) == listed && t.View == nil { // else expressions go with their columns
+			list = append(list, d.expressionDependents(storedIn(t), goes, "table "+d.Shown(t))...)
+		}
 	}
 	return list
+}
+
+// expressionDependents tells of the expressions of a table or a domain, if one has values of a type that goes.
+func (d *drop) expressionDependents(stored [][]byte, goes map[object.OID]bool, of string) []dependent {
+	var needed *catalog.Definition
+	if !findNode(stored, func(x expr.Expr) bool {
+		t := x.Type()
+		if domain, is := x.(*expr.Domain); is {
+			t = datum.Type{OID: domain.OID, Mod: -1}
+		}
+		needed = d.Config.Catalog.Type(t)
+		return needed != nil && goes[needed.OID]
+	}) {
+		return nil
+	}
+	return []dependent{{expression: true, name: "an expression of " + of, on: d.describedDefinition(needed)}}
+}
+
+// storedInDomain are the encoded expressions of a domain.
+func storedInDomain(d *catalog.Domain) (stored [][]byte) {
+	if d.Default != nil {
+		stored = append(stored, d.Default.Expr)
+	}
+	for _, c := range d.Checks {
+		stored = append(stored, c.Expr)
+	}
+	return stored
 }
 
 // alterTables takes columns, or their defaults, from the tables that stay.

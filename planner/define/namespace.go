@@ -44,7 +44,7 @@ func (b *binder) createSchema(s *ast.CreateSchema) (*plan.Plan, error) {
 		if owner, err = b.holderID(*s.Owner); err != nil {
 			return nil, err
 		}
-		b.NeedMember(owner)
+		b.NeedMembership(owner)
 		if name == "" {
 			name = b.roleName(*s.Owner)
 		}
@@ -155,6 +155,8 @@ type dependent struct {
 	definition *catalog.Definition
 	column     catalog.ColumnRef
 	undefault  bool
+	// expression says that it is a condition, a default or an index: these are not dropped with a type.
+	expression bool
 }
 
 // dependents lists what depends on what is dropped and is not dropped itself, in PostgreSQL's
@@ -216,6 +218,9 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 		return nil, d.Denied(err.WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too."))
 	}
 	for i, x := range list {
+		if x.expression {
+			return nil, d.Denied(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint, default or index first."))
+		}
 		if lines[i] = x.name; x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, refOf(x.table))
 			d.Use(x.table)

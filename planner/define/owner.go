@@ -18,7 +18,7 @@ func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*p
 	if err != nil {
 		return nil, err
 	}
-	b.NeedMember(owner)
+	b.NeedMembership(owner)
 	e := *b.Config.Catalog.Entry(id, c)
 	out := &plan.ChangeEntries{}
 	if e.Owner != owner {

@@ -339,9 +339,12 @@ func (d *drop) listView(v *catalog.Table, on string, listed []dependent) []depen
 // viewsOfTypes lists the views that name types which are dropped, alone or with their schemas.
 func (d *drop) viewsOfTypes(listed []dependent) []dependent {
 	snap := d.Config.Catalog
-	goes := func(u catalog.NameUse) bool {
-		x := snap.Definitions[u.Type]
+	named := func(x *catalog.Definition) bool {
 		return x != nil && (slices.Contains(d.spec.Definitions, x.Ref()) || slices.ContainsFunc(d.spec.Schemas, func(s catalog.SchemaRef) bool { return s.ID == x.Schema }))
+	}
+	goes := func(u catalog.NameUse) bool {
+		return named(snap.Definitions[u.Type]) ||
+			slices.ContainsFunc(catalog.ChainOf(u.Type, snap.Definitions), func(x *catalog.Definition) bool { return named(snap.Type(x.Domain.Below())) })
 	}
 	var views []*catalog.Table
 	for _, v := range snap.Tables {

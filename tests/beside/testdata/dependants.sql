@@ -26,3 +26,31 @@ DROP TABLE brush;
 DROP ROLE painter;
 -- Installers ask for the language before they begin.
 SELECT lanname, lanispl, lanpltrusted FROM pg_language WHERE lanname IN ('sql', 'plpgsql') ORDER BY 1;
+-- Expressions depend on the types in them, and views on what is below their domains.
+CREATE TYPE shade AS ENUM ('a');
+CREATE DOMAIN shaded AS text CHECK (VALUE::shade IS NOT NULL);
+DROP TYPE shade;
+DROP DOMAIN shaded;
+CREATE TABLE shades (name text CHECK (name::shade IS NOT NULL));
+DROP TYPE shade;
+DROP TABLE shades;
+CREATE DOMAIN shaded AS shade;
+CREATE VIEW one_shade AS SELECT 'a'::shaded::text AS a;
+DROP TYPE shade CASCADE;
+SELECT * FROM one_shade;
+-- A member who does not inherit can give a table away.
+CREATE ROLE apprentice NOINHERIT;
+CREATE ROLE master;
+CREATE ROLE stranger;
+GRANT master TO apprentice;
+CREATE SCHEMA workshop;
+GRANT ALL ON SCHEMA workshop TO apprentice, master, stranger;
+SET ROLE apprentice;
+CREATE TABLE workshop.easel (id int PRIMARY KEY);
+ALTER TABLE workshop.easel OWNER TO stranger;
+ALTER TABLE workshop.easel OWNER TO master;
+SELECT * FROM workshop.easel;
+RESET ROLE;
+DROP SCHEMA workshop CASCADE;
+DROP ROLE apprentice, master, stranger;
+DROP TABLE wall;
