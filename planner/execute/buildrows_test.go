@@ -131,3 +131,21 @@ func TestBuildMeetsDeadlock(t *testing.T) {
 		}
 	})
 }
+
+// TestChangeMeetsDeadlock guards that a schema change outside of a transaction tries again where it had to give way for its table.
+func TestChangeMeetsDeadlock(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		var gaveWay atomic.Bool
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "lock" && gaveWay.CompareAndSwap(false, true) {
+				return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
+			}
+			return nil
+		})
+		defer b.w.SetHook(nil)
+		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
+		if !gaveWay.Load() {
+			t.Error("it did not give way")
+		}
+	})
+}

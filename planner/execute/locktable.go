@@ -110,6 +110,16 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
 		return release, nil
 	}
+	for tries := 1; ; tries++ { // in a circle it gives way: it has nothing to lose
+		release, err = e.exclusiveAlone(ctx, ids, parts, spans)
+		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= e.x.cfg.MaxRounds {
+			return release, err
+		}
+	}
+}
+
+// exclusiveAlone is one try of exclusive for a change that is no part of a transaction.
+func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := e.x.Begin(TransactionOptions{})
 	unclaim, err := claims.unused(ctx, ids)
 	if err != nil {
