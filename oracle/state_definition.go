@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -57,9 +58,13 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 		}
 		for i := range c.Change.Set {
 			d := &c.Change.Set[i]
-			if r.Err, busy = t.refuseDefinition(d, c.Change.Set); r.Err != nil || busy {
+			if r.Err, busy = t.refuseDefinition(d); r.Err != nil || busy {
 				return busy
 			}
+		}
+		if t.domainsLag(c.Change.Set) {
+			r.Err = errDefinitionChanged()
+			return false
 		}
 		for _, d := range c.Change.Set {
 			if d.OID == 0 {
@@ -72,8 +77,8 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 	})
 }
 
-// refuseDefinition refuses a definition whose name is taken, or which was made from another one than there is. all are set with it.
-func (t *tx) refuseDefinition(d *catalog.Definition, all []catalog.Definition) (err *pgerror.Error, busy bool) {
+// refuseDefinition refuses a definition whose name is taken, or which was made from another one than there is.
+func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
 	old := t.definitions[d.OID]
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version):
@@ -90,8 +95,8 @@ func (t *tx) refuseDefinition(d *catalog.Definition, all []catalog.Definition) (
 			return nil, true
 		}
 	}
-	if d.Domain != nil {
-		if below := catalog.TypeNumber(d.Domain.Below()); old == nil && below != 0 && t.definitions[below] == nil || old != nil && t.domainLags(d, all) {
+	if old == nil && d.Domain != nil {
+		if below := catalog.TypeNumber(d.Domain.Below()); below != 0 && t.definitions[below] == nil {
 			return errDefinitionChanged(), false
 		}
 	}
@@ -193,16 +198,28 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 	return nil
 }
 
-// domainLags reports whether a column has other conditions than its domain will have: who changes a domain has changed the
-// tables that he knows of.
-func (t *tx) domainLags(d *catalog.Definition, all []catalog.Definition) bool {
+// domainsLag reports whether a column has other conditions than its domain will have when some definitions are set: who changes a domain has
+// changed the tables that he knows of.
+func (t *tx) domainsLag(set []catalog.Definition) bool {
+	changed := make(map[object.OID]*catalog.Definition)
+	for i := range set {
+		if d := &set[i]; d.OID != 0 && d.Domain != nil {
+			changed[d.OID] = d
+		}
+	}
+	if len(changed) == 0 {
+		return false
+	}
+	next := maps.Clone(t.definitions)
+	maps.Copy(next, changed)
 	for _, table := range t.tables {
 		if slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
 			if c.Dropped || c.Domain == nil {
 				return false
 			}
-			chain := catalog.ChainOf(c.Domain.OID, t.definitions, all...)
-			return chain.Has(d.OID) && !catalog.SameConditions(c.Domain.Checks, chain.Checks())
+			chain := catalog.ChainOf(c.Domain.OID, next)
+			return slices.ContainsFunc(chain, func(d *catalog.Definition) bool { return changed[d.OID] != nil }) &&
+				!catalog.SameConditions(c.Domain.Checks, chain.Checks())
 		}) {
 			return true
 		}

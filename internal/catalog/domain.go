@@ -37,13 +37,10 @@ const MaxDomainDepth = 16
 // DomainChain is a domain with those that it was made of, the lowest one first.
 type DomainChain []*Definition
 
-// ChainOf finds that of a domain; it is empty where there is no such one. changed are definitions that take the places of others.
-func ChainOf(id object.OID, definitions map[object.OID]*Definition, changed ...Definition) (chain DomainChain) {
+// ChainOf finds that of a domain; it is empty where there is no such one.
+func ChainOf(id object.OID, definitions map[object.OID]*Definition) (chain DomainChain) {
 	for id != 0 && len(chain) < MaxDomainDepth {
 		d := definitions[id]
-		if i := slices.IndexFunc(changed, func(c Definition) bool { return c.OID == id }); i >= 0 {
-			d = &changed[i]
-		}
 		if d == nil || d.Domain == nil {
 			return nil
 		}

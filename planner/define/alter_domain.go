@@ -3,6 +3,7 @@ package define
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -134,8 +135,10 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 	old, now := a.old.Domain, a.next.Domain
 	same := catalog.SameConditions(old.Checks, now.Checks)
 	checks := make(map[object.OID][]catalog.Check) // of all these domains
-	for id := range a.Config.Catalog.Definitions {
-		if chain := catalog.ChainOf(id, a.Config.Catalog.Definitions, *a.next); chain.Has(a.old.OID) {
+	definitions := maps.Clone(a.Config.Catalog.Definitions)
+	definitions[a.old.OID] = a.next
+	for id := range definitions {
+		if chain := catalog.ChainOf(id, definitions); chain.Has(a.old.OID) {
 			checks[id] = chain.Checks()
 		}
 	}

@@ -53,4 +53,10 @@ SELECT * FROM workshop.easel;
 RESET ROLE;
 DROP SCHEMA workshop CASCADE;
 DROP ROLE apprentice, master, stranger;
+-- Columns that are gone, or of another type, need it no more.
+CREATE TYPE shade AS ENUM ('a', 'b');
+ALTER TABLE wall ADD one shade DEFAULT 'a' CHECK (one <> 'b'), ADD two shade DEFAULT 'b';
+CREATE INDEX ON wall (id) WHERE one = 'a';
+ALTER TABLE wall DROP one, ALTER two DROP DEFAULT, ALTER two TYPE text;
+DROP TYPE shade;
 DROP TABLE wall;
