@@ -220,14 +220,11 @@ func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
 
 // paramTypes begins with the declared parameters. One of a domain is of the type below that.
 func (c *Config) paramTypes() *expr.ParamTypes {
-	types := c.Params
+	types := slices.Clone(c.Params)
 	for i, t := range c.Params {
 		d, array := c.domainOf(t)
 		if d == nil {
 			continue
-		}
-		if &types[0] == &c.Params[0] {
-			types = slices.Clone(types)
 		}
 		if types[i] = d.Domain.Base; array {
 			types[i], _ = d.Domain.Base.Array()
