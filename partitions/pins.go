@@ -247,7 +247,7 @@ func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *r
 	}
 	chunk, err := query.Next(ctx)
 	if err != nil || query.Done() {
-		query.Close()
+		query.Free()
 		return chunk, s.broken(ctx, p, err, errPinLost)
 	}
 	return s.keep(ctx, p, chunk, query)

@@ -44,6 +44,8 @@ type Machine struct {
 	live     *schema.Schema // with what was applied since the last publication
 	pending  bool           // live is newer than what is published
 	arrivals bool           // to be told at the next publication
+	// underwayChanged says that transactions or moves are not as they are published.
+	underwayChanged bool
 	// ownTables says that no reader has the maps of live.
 	ownTables bool
 	sizes     sizes
@@ -105,7 +107,7 @@ func (m *Machine) Open(space *storage.Space) error {
 		return fmt.Errorf("partition %d: %w", m.partition, err)
 	}
 	m.ShowHidden(m.hidden)
-	m.Start(space, m.live, m.sizes.newest(), m.sizes.of, m.idle())
+	m.Start(space, m.live, m.sizes.newest(), m.sizes.of, m.underway())
 	m.pending, m.arrivals, m.ownTables = false, false, false
 	if m.events.Arrived != nil {
 		m.events.Arrived()
@@ -162,7 +164,11 @@ func (m *Machine) Committed(index uint64) {
 		changed = m.live
 	}
 	m.ShowHidden(m.hidden)
-	m.Show(index, changed, m.idle())
+	var underway *reads.Underway
+	if m.underwayChanged {
+		underway = m.underway()
+	}
+	m.Show(index, changed, underway)
 	if len(m.finished) > 0 {
 		for i, f := range m.finished {
 			m.pendings.finish(f.id, f.outcome)
@@ -364,8 +370,27 @@ func (m *Machine) publishSizes() {
 	m.sizes.changed = m.sizes.changed[:0]
 }
 
-// idle reports whether no transactions and no moves are under way.
-func (m *Machine) idle() bool { return len(m.transactions.byID) == 0 && m.outgoing.Load() == 0 }
+// maxListed bounds the transactions that are listed for readers: that is done for each commit which changes one.
+const maxListed = 256
+
+// underway is what readers are to be shown of transactions and moves.
+func (m *Machine) underway() *reads.Underway {
+	m.underwayChanged = false
+	u := &reads.Underway{Moves: m.outgoing.Load() > 0, Unlisted: len(m.transactions.byID) > maxListed}
+	if !u.Unlisted {
+		u.Transactions = make([]reads.Transaction, 0, len(m.transactions.byID))
+		for _, t := range m.transactions.byID {
+			u.Transactions = append(u.Transactions, reads.NewTransaction(&t.Transaction))
+		}
+	}
+	return u
+}
+
+// addOutgoing counts moves that depart, or are settled.
+func (m *Machine) addOutgoing(moves int64) {
+	m.outgoing.Add(moves)
+	m.underwayChanged = true
+}
 
 // Outgoing counts the moves that have departed and are not settled.
 func (m *Machine) Outgoing() int64 { return m.outgoing.Load() }

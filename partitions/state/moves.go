@@ -71,7 +71,7 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 		kind = stored.MoveAtOnce
 	} else {
 		x.m.Begun()
-		x.m.outgoing.Add(1)
+		x.m.addOutgoing(1)
 		x.m.depart(b.Move, b.To)
 	}
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, b.Move, "")
@@ -308,7 +308,7 @@ func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 		lower, upper := stored.MoveRange(stored.PrefixOutgoing, move)
 		x.batch.DeleteRange(lower, upper)
 		if stored.IsOutgoing(kind) {
-			x.m.outgoing.Add(-1)
+			x.m.addOutgoing(-1)
 		}
 	}
 	return &command.Result{}, nil
@@ -325,7 +325,7 @@ func (x *entry) countSettled(floor object.LocationVersion) (err error) {
 	maps.DeleteFunc(x.m.transit, func(move object.LocationVersion, _ bool) bool { return move < floor })
 	for ok := it.First(); ok; ok = it.Next() {
 		if kind, _, err := stored.DecodeMove(it.Value()); err == nil && stored.IsOutgoing(kind) {
-			x.m.outgoing.Add(-1)
+			x.m.addOutgoing(-1)
 		}
 	}
 	return it.Close()

@@ -140,6 +140,7 @@ func (x *entry) store(t *transaction) {
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixTransactions, t.ID)
 	x.value = stored.AppendTransaction(x.value[:0], &t.Transaction)
 	x.batch.Set(x.key, x.value)
+	x.m.underwayChanged = true
 }
 
 // become brings a transaction to a state.
@@ -253,6 +254,7 @@ func (x *entry) dropTransaction(t *transaction) {
 	x.release(t)
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixTransactions, t.ID)
 	x.batch.Delete(x.key)
+	x.m.underwayChanged = true
 	l := &x.m.transactions
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,6 +20,9 @@ type overlay []command.Overlaid
 
 // check refuses overlays that no executor sends.
 func (o overlay) check(env *expr.Env, t *schema.Table) error {
+	if len(o) == 0 {
+		return nil
+	}
 	row := make([]datum.Datum, t.Columns)
 	for i := range o {
 		if err := env.Spend(compute.RowWork + int64(t.Columns)); err != nil {

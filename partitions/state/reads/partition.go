@@ -65,15 +65,14 @@ func (m *Partition) Reset() {
 	m.columns.Reset()
 }
 
-// Start shows what is in a space. index is that of the last entry that has touched a table, or a later one; idle says that no
-// transactions and no moves are under way.
-func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, idle bool) {
+// Start shows what is in a space. index is that of the last entry that has touched a table, or a later one.
+func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, u *Underway) {
 	m.mu.Lock()
 	m.sizes = maps.Clone(sizes)
 	m.mu.Unlock()
 	m.shown.Store(index)
 	m.Departures.Reset(index)
-	m.underway.committed(idle)
+	m.underway.committed(u)
 	m.Reading.Store(space)
 	m.Published.Store(s)
 	m.turn.Store((m.turn.Load() | 1) + 1)
@@ -85,11 +84,11 @@ func (m *Partition) Begun() { m.underway.add() }
 // Hide says that what is about to be committed is not all shown until Show.
 func (m *Partition) Hide() { m.turn.Store(m.turn.Load() | 1) }
 
-// Show shows all up to an entry. s is nil where the schema is as it was; idle is as for Start.
-func (m *Partition) Show(index uint64, s *schema.Schema, idle bool) {
+// Show shows all up to an entry. s is nil where the schema is as it was, and so is u.
+func (m *Partition) Show(index uint64, s *schema.Schema, u *Underway) {
 	m.Changes.Open(index)
 	m.Cache.Committed()
-	m.underway.committed(idle)
+	m.underway.committed(u)
 	m.shown.Store(index)
 	if s != nil {
 		m.Published.Store(s)

@@ -13,7 +13,7 @@ func TestGoneTables(t *testing.T) {
 	const table = object.TableID(1)
 	m := new(Partition)
 	m.Configure(Config{ColumnBytes: 1 << 20}, new(locks.Intents))
-	m.Start(nil, nil, 1, map[object.TableID]stored.Size{table: {Objects: 5000}}, true)
+	m.Start(nil, nil, 1, map[object.TableID]stored.Size{table: {Objects: 5000}}, &Underway{})
 	isKept := func() bool {
 		return m.columns.Read(table, 1, nil, func(uint64, int) ([]object.ID, bool) { return nil, true }) != nil
 	}

@@ -2,8 +2,8 @@ package reads
 
 import (
 	"errors"
+	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -26,6 +26,7 @@ type Pinned struct {
 	schema *schema.Schema
 	index  uint64
 	idle   bool            // it has no transactions or moves to list
+	known  *Underway       // what it has of these; nil: the store is asked
 	hidden *objects.Hidden // of the partition, before the snapshot
 
 	mu     sync.Mutex // guards what follows
@@ -40,26 +41,6 @@ type Pinned struct {
 	err          error
 }
 
-// underway tells who pins the state whether the store has any transactions or moves: most often there are none, and
-// to look for them takes as long as to read some objects.
-type underway struct {
-	none  atomic.Bool   // the last commit left none, and none was added since
-	added atomic.Uint64 // counts them up
-}
-
-// add is called before the batch that has one is committed.
-func (u *underway) add() {
-	u.added.Add(1)
-	u.none.Store(false)
-}
-
-// committed is called behind each commit: whether there are none.
-func (u *underway) committed(none bool) {
-	if none != u.none.Load() {
-		u.none.Store(none)
-	}
-}
-
 // Pin pins the state as it is now. The service calls it while replication shows
 // nothing newer and under the leader's lease, so that the moment is known.
 func (m *Partition) Pin() (*Pinned, error) {
@@ -67,13 +48,17 @@ func (m *Partition) Pin() (*Pinned, error) {
 	if space == nil {
 		return nil, storage.ErrClosed
 	}
-	p := &Pinned{m: m, users: 1, index: m.shown.Load(), hidden: m.hidden.Load()}
+	turn := m.turn.Load()
+	p := &Pinned{m: m, users: 1, index: m.shown.Load(), hidden: m.hidden.Load(), known: m.underway.shown.Load()}
 	added, idle := m.underway.added.Load(), m.underway.none.Load()
 	var err error
 	if p.snap, err = space.Snapshot(); err != nil {
 		return nil, err
 	}
 	p.idle = idle && m.underway.added.Load() == added
+	if turn%2 != 0 || m.turn.Load() != turn {
+		p.known = nil
+	}
 	p.schema = m.Published.Load()
 	return p, nil
 }
@@ -136,7 +121,8 @@ func (p *Pinned) Begin(r *command.Read) (*Query, error) {
 	if err := p.use(); err != nil {
 		return nil, err
 	}
-	q := &Query{moment: p.moment(), read: r}
+	q := spareQueries.Get().(*Query)
+	q.moment, q.read = p.moment(), r
 	q.t, q.refusal = p.schema.Planned(r.Table, r.Schema)
 	return q, nil
 }
@@ -205,6 +191,9 @@ func (p *Pinned) list() {
 }
 
 func (p *Pinned) listMoves() error {
+	if p.known != nil && !p.known.Moves {
+		return nil
+	}
 	return stored.ReadOutgoing(p.snap, func(move object.LocationVersion, to object.PartitionID) error {
 		if to != 0 {
 			p.outgoing = append(p.outgoing, command.PinnedMove{Move: move, To: to})
@@ -214,21 +203,30 @@ func (p *Pinned) listMoves() error {
 }
 
 func (p *Pinned) listTransactions() error {
-	return stored.ReadTransactions(p.snap, func(t *stored.Transaction) error {
-		if t.State == command.TransactionPrepared || t.State == command.TransactionCommitted {
-			p.transactions = append(p.transactions, command.PinnedTransaction{
-				ID: t.ID, State: t.State, Participants: t.Participants,
-			})
+	if p.known == nil || p.known.Unlisted {
+		return stored.ReadTransactions(p.snap, func(t *stored.Transaction) error {
+			p.note(NewTransaction(t))
+			return nil
+		})
+	}
+	byID := func(a, b Transaction) int { return stored.CompareTransactions(a.ID, b.ID) }
+	for _, t := range slices.SortedFunc(slices.Values(p.known.Transactions), byID) {
+		p.note(t)
+	}
+	return nil
+}
+
+func (p *Pinned) note(t Transaction) {
+	if t.State == command.TransactionPrepared || t.State == command.TransactionCommitted {
+		p.transactions = append(p.transactions, t.PinnedTransaction)
+	}
+	if t.staged {
+		if p.staged == nil {
+			p.staged = make(map[object.TransactionID]bool)
 		}
-		if t.Staged > 0 || len(t.Loads) > 0 {
-			if p.staged == nil {
-				p.staged = make(map[object.TransactionID]bool)
-			}
-			p.staged[t.ID] = true
-		}
-		if t.Partial() {
-			p.partial = append(p.partial, t.ID)
-		}
-		return nil
-	})
+		p.staged[t.ID] = true
+	}
+	if t.partial {
+		p.partial = append(p.partial, t.ID)
+	}
 }
