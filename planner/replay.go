@@ -69,9 +69,12 @@ func (s *Session) record(r *running, tag string, err error) {
 	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size, weight)
 }
 
+// lastSteps are looked through for a statement that was executed before.
+const lastSteps = 16
+
 // shares reports whether one of the last steps has a statement's tree and plan.
 func (t *transaction) shares(st *statement) bool {
-	for i := len(t.steps) - 1; i >= max(0, len(t.steps)-len(firstSteps{})); i-- {
+	for i := len(t.steps) - 1; i >= max(0, len(t.steps)-lastSteps); i-- {
 		if other := &t.steps[i].st; other.plan == st.plan && other.tree == st.tree {
 			return true
 		}
@@ -114,7 +117,7 @@ func (s *Session) holdStep(bytes int64) bool {
 }
 
 // firstSteps is room for all steps of most transactions.
-type firstSteps [16]step
+type firstSteps [64]step
 
 var spareSteps = sync.Pool{New: func() any { return new(firstSteps) }}
 

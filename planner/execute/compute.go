@@ -26,6 +26,8 @@ type evaluation struct {
 	bars bool
 	// yields says that it ends with errMoreRows where it cannot lock all that is in its ranges.
 	yields bool
+	// needsSnapshot says that the newest state of the home of its ranges has not done.
+	needsSnapshot bool
 
 	// locks names the transaction's locks when the statement has read, where it has locked and read at once.
 	locks command.LockGrant
@@ -204,6 +206,12 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 	if len(groups) == 1 && w.ranges.spans == nil { // of several, all have to see one state
 		return w.evaluate(ctx, nil, groups[0], requests[0]), nil
 	}
+	if w.cmd.Home && !w.evaluation.needsSnapshot {
+		if answer, ok := w.evaluateAtHome(ctx, groups[0], requests[0]); ok {
+			return []computed{answer}, nil
+		}
+		w.evaluation.needsSnapshot = true
+	}
 	from, err := w.x.snapshot(ctx, partsOf(groups))
 	if err != nil {
 		return nil, err
@@ -222,6 +230,23 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 	}
 	wait.Wait()
 	return slices.Concat(answers...), nil
+}
+
+// evaluateAtHome evaluates key ranges in the newest state of their home. A snapshot would also pin the partitions that its
+// transactions are prepared in. It reports false where there has to be one: for several calls, or behind a long transaction.
+func (w *writing) evaluateAtHome(ctx context.Context, g group, e *command.Evaluate) (computed, bool) {
+	got, err := w.x.deps.Partitions.Evaluate(ctx, g.part, e)
+	switch {
+	case err != nil:
+		return computed{group: g, err: lost(ctx, err)}, true
+	case got.Refusal != nil && got.Refusal.Reason == command.Elsewhere, got.Conflict != nil:
+	case got.Result == nil || len(got.Result.Rest) > 0:
+		return computed{}, false
+	}
+	if err := w.hold(ctx, got); err != nil {
+		return computed{group: g, err: err}, true
+	}
+	return computed{group: g, spans: e.Write.Spans, got: got}, true
 }
 
 // evaluateLocking locks what is written, and evaluates it, in one call.
