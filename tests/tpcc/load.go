@@ -21,7 +21,7 @@ import (
 // Data is how much there is.
 type Data struct {
 	Warehouses int
-	// Grouped has everything that belongs to a warehouse live together. That is for ssmr alone.
+	// Grouped has everything that belongs to a warehouse live together, and the items, which all read, in one partition. That is for ssmr alone.
 	Grouped bool
 }
 
@@ -54,7 +54,9 @@ func (d Data) Load(ctx context.Context, conn *pgx.Conn) error {
 	statements := make([]string, 0, 3*len(tables))
 	for _, t := range tables {
 		with := ""
-		if column, _, _ := strings.Cut(t.columns, " "); d.Grouped && t.name != "item" {
+		if column, _, _ := strings.Cut(t.columns, " "); d.Grouped && t.name == "item" {
+			with = " WITH (placement = 'range', 'range.column' = 'i_id', 'range.bounds' = '1000000')"
+		} else if d.Grouped {
 			with = fmt.Sprintf(" WITH (placement = 'least_loaded', 'placement.group' = '%s', 'placement.group_name' = 'warehouses')", column)
 		}
 		statements = append(statements, "DROP TABLE IF EXISTS "+t.name, fmt.Sprintf("CREATE TABLE %s (%s)%s", t.name, t.columns, with))
