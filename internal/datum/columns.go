@@ -62,9 +62,10 @@ func (c Columns) Count() (n int) {
 
 // End is behind the last column of a set that is not nil.
 func (c Columns) End() int {
-	end := 64 * len(c)
-	for end > 0 && !c.Has(end-1) {
-		end--
+	for word := len(c) - 1; word >= 0; word-- {
+		if c[word] != 0 {
+			return 64*word + bits.Len64(c[word])
+		}
 	}
-	return end
+	return 0
 }
