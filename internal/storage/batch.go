@@ -254,23 +254,29 @@ func (b *Batch) NewIterator(lower, upper []byte) (*Iterator, error) {
 	return newIterator(store, b.b, b.content.prefix, b.part, lower, upper)
 }
 
-// NewScan is NewIterator for who reads a range piece by piece, and writes much elsewhere in between. What was committed last stays
-// gathered, so that Pebble gets it in large sorted batches; for that each call looks at all of it.
-func (b *Batch) NewScan(lower, upper []byte) (*Iterator, error) {
+// NewScan is NewIterator for who reads a range piece by piece, and writes much elsewhere in between. What was written last stays
+// gathered, so that Pebble gets it in large sorted batches; for that each call looks at all of it. Where much of it is in the range the
+// iterator ends early: rest is the key at which the next one is to begin then, else nil.
+func (b *Batch) NewScan(lower, upper []byte) (_ *Iterator, rest []byte, err error) {
 	if err := b.readable(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	r := keyRange{}
-	r.from, r.to = bounds(b.content.prefix, b.part, lower, upper)
-	if len(b.runs) > 0 || b.touches(r) {
-		return b.NewIterator(lower, upper)
+	if len(b.runs) > 0 || !b.gathered() {
+		it, err := b.NewIterator(lower, upper)
+		return it, nil, err
 	}
 	store := b.space.store
 	if err := store.enter(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer store.leave()
-	return b.content.scan(store, r, b.part, lower, upper)
+	from, to := bounds(b.content.prefix, b.part, lower, upper)
+	r := keyRange{from, to}
+	it, err := b.content.scan(store, b.changes, &r, b.part)
+	if err == nil && !bytes.Equal(r.to, to) {
+		rest = r.to[maxKeyPrefixLen+len(b.part):]
+	}
+	return it, rest, err
 }
 
 func (b *Batch) readable() error {

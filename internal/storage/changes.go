@@ -169,19 +169,38 @@ func (c *changes) deleteIn(r keyRange) {
 
 // ordered appends the numbers of the changes in list to dst, in the order of their keys.
 func (c *changes) ordered(dst []uint32) []uint32 {
-	compare := func(a, b uint32) int { return bytes.Compare(c.keyOf(&c.list[a]), c.keyOf(&c.list[b])) }
 	few := len(c.list) / longRun // descents that are left
 	for n := range uint32(len(c.list)) {
-		if dst = append(dst, n); n > 0 && few > 0 && compare(n-1, n) > 0 {
+		if dst = append(dst, n); n > 0 && few > 0 && c.compare(n-1, n) > 0 {
 			few--
 		}
 	}
 	if few > 0 {
-		slices.SortStableFunc(dst, compare) // it merges
+		slices.SortStableFunc(dst, c.compare) // it merges
 	} else {
-		slices.SortFunc(dst, compare)
+		slices.SortFunc(dst, c.compare)
 	}
 	return dst
+}
+
+// firstIn returns the numbers of the changes in a range, in no order. Where these are many it has the range end behind the first few hundred.
+func (c *changes) firstIn(r *keyRange) (numbers []uint32) {
+	const kept = 256
+	for n := range c.list {
+		if !r.has(c.keyOf(&c.list[n])) {
+			continue
+		}
+		if numbers = append(numbers, uint32(n)); len(numbers) == 2*kept {
+			slices.SortFunc(numbers, c.compare)
+			r.to, numbers = bytes.Clone(c.keyOf(&c.list[numbers[kept]])), numbers[:kept]
+		}
+	}
+	return numbers
+}
+
+// compare orders changes, by their numbers, as their keys.
+func (c *changes) compare(a, b uint32) int {
+	return bytes.Compare(c.keyOf(&c.list[a]), c.keyOf(&c.list[b]))
 }
 
 // longRun is how many keys in a row ascend, on average, where merging them is faster than sorting. Loads write such runs.

@@ -150,8 +150,9 @@ func (c *content) writeThrough(s *Store) error {
 	return c.moveAll(s)
 }
 
-// scan makes an iterator over Pebble and a copy of the recent changes in its range. The caller has entered the store.
-func (c *content) scan(s *Store, r keyRange, part, lower, upper []byte) (*Iterator, error) {
+// scan makes an iterator over Pebble and a copy of the recent changes, and of later ones, in a range, which it may have end earlier. The caller
+// has entered the store.
+func (c *content) scan(s *Store, later *changes, r *keyRange, part []byte) (*Iterator, error) {
 	c.moving.Lock() // so nothing is leaving
 	defer c.moving.Unlock()
 	c.mu.RLock()
@@ -164,18 +165,14 @@ func (c *content) scan(s *Store, r keyRange, part, lower, upper []byte) (*Iterat
 	}
 	copied := s.db.NewIndexedBatch()
 	c.mu.RLock()
-	changes := &c.recent.changes
-	c.order = c.order[:0]
-	for n := range changes.list {
-		if r.has(changes.keyOf(&changes.list[n])) {
-			c.order = append(c.order, uint32(n))
-		}
-	}
-	err := changes.write(copied, c.order)
+	err := c.recent.changes.write(copied, c.recent.changes.firstIn(r))
 	c.mu.RUnlock()
+	if err == nil {
+		err = later.write(copied, later.firstIn(r))
+	}
 	var it *Iterator
 	if err == nil {
-		it, err = newIterator(s, copied, c.prefix, part, lower, upper)
+		it, err = iterate(s, copied, c.prefix, part, *r)
 	}
 	if err != nil {
 		_ = copied.Close()

@@ -131,17 +131,58 @@ func (h *history) commit(random *rand.Rand, key func() string) {
 // scan checks that NewScan finds what is in a range.
 func (h *history) scan(b *storage.Batch, from, to string, state map[string]string) {
 	from, to = min(from, to), max(from, to)+"+"
-	it, err := b.NewScan([]byte(from), []byte(to))
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	got, want := make(map[string]string), maps.Clone(state)
-	for ok := it.First(); ok; ok = it.Next() {
-		got[string(it.Key())] = string(it.Value())
-	}
+	got, _ := scanned(h.t, b, from, to)
+	want := maps.Clone(state)
 	maps.DeleteFunc(want, func(k, _ string) bool { return k < from || k >= to })
-	if err := it.Close(); err != nil || !maps.Equal(got, want) {
-		h.t.Errorf("a scan from %s to %s finds %d keys (%v), should be %d, or other values", from, to, len(got), err, len(want))
+	if !maps.Equal(got, want) {
+		h.t.Errorf("a scan from %s to %s finds %d keys, should be %d, or other values", from, to, len(got), len(want))
+	}
+}
+
+// scanned is what NewScan finds in a range, and in how many pieces.
+func scanned(t testing.TB, b *storage.Batch, from, to string) (found map[string]string, pieces int) {
+	found = make(map[string]string)
+	for next := []byte(from); next != nil; pieces++ {
+		it, rest, err := b.NewScan(next, []byte(to))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for ok := it.First(); ok; ok = it.Next() {
+			if _, again := found[string(it.Key())]; again {
+				t.Errorf("%s comes twice", it.Key())
+			}
+			found[string(it.Key())] = string(it.Value())
+		}
+		if err := it.Close(); err != nil {
+			t.Fatal(err)
+		}
+		next = rest
+	}
+	return found, pieces
+}
+
+// A scan over many keys that are gathered comes in pieces, and sees the batch over the recent changes, and these over Pebble.
+func TestScanInPieces(t *testing.T) {
+	sp := space(t, open(t, storagetest.NewDisk()), 1).Part(300)
+	random, want := rand.New(rand.NewPCG(1, 2)), make(map[string]string)
+	for layer, durability := range []storage.Durability{storage.Sync, storage.NoSync, storage.NoSync} {
+		b := sp.NewBatch()
+		defer b.Close()
+		for range 1500 {
+			key := fmt.Sprintf("%04d", random.IntN(3000))
+			if want[key] = fmt.Sprint(layer); random.IntN(4) == 0 {
+				delete(want, key)
+				b.Delete([]byte(key))
+			} else {
+				b.Set([]byte(key), []byte(want[key]))
+			}
+		}
+		if got, pieces := scanned(t, b, "0", "9"); !maps.Equal(got, want) || pieces < 2 {
+			t.Errorf("layer %d: %d keys in %d pieces, should be %d, or other values", layer, len(got), pieces, len(want))
+		}
+		if err := b.Commit(durability); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

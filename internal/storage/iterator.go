@@ -22,9 +22,14 @@ type Iterator struct {
 
 // newIterator makes an iterator; the caller has entered the store.
 func newIterator(s *Store, r pebble.Reader, p *prefix, part, lower, upper []byte) (*Iterator, error) {
+	from, to := bounds(p, part, lower, upper)
+	return iterate(s, r, p, part, keyRange{from, to})
+}
+
+// iterate is newIterator over keys as Pebble has them.
+func iterate(s *Store, r pebble.Reader, p *prefix, part []byte, keys keyRange) (*Iterator, error) {
 	it := new(cursor)
-	opts := &pebble.IterOptions{SkipPoint: it.pass}
-	opts.LowerBound, opts.UpperBound = bounds(p, part, lower, upper)
+	opts := &pebble.IterOptions{SkipPoint: it.pass, LowerBound: keys.from, UpperBound: keys.to}
 	var err error
 	if it.Iterator, err = r.NewIter(opts); err != nil {
 		return nil, classify(err)

@@ -126,7 +126,7 @@ func (x *entry) buildFrom(t *schema.Table, id object.OID, s command.Span) (rest 
 	bytes, next := 0, s.End
 	var ids []object.ID
 	var entries []byte
-	err = x.scanStored(x.batch.NewScan, s, nil, false, func(c *writes.Cell, size int) (bool, error) {
+	err = x.scanInPieces(s, func(c *writes.Cell, size int) (bool, error) {
 		if len(ids) == maxBuildObjects || bytes >= maxBuildBytes {
 			next = c.ID
 			return false, nil

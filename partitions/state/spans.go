@@ -15,6 +15,24 @@ func (x *entry) Scan(s command.Span, each func(*writes.Cell, int) (bool, error))
 	return x.scanStored(x.batch.NewIterator, s, x.m.hidden, false, each)
 }
 
+// scanInPieces is Scan of all that is stored, for who writes much elsewhere; see storage.Batch.NewScan.
+func (x *entry) scanInPieces(s command.Span, each func(*writes.Cell, int) (bool, error)) error {
+	var rest []byte
+	open := func(lower, upper []byte) (it *storage.Iterator, err error) {
+		it, rest, err = x.batch.NewScan(lower, upper)
+		return it, err
+	}
+	for more := true; ; s.Start = object.ID(rest[1:]) {
+		err := x.scanStored(open, s, nil, false, func(c *writes.Cell, size int) (_ bool, err error) {
+			more, err = each(c, size)
+			return more, err
+		})
+		if err != nil || !more || rest == nil {
+			return err
+		}
+	}
+}
+
 // scanStored is Scan of all objects but some, from the last one on where reverse is set.
 func (x *entry) scanStored(open func(lower, upper []byte) (*storage.Iterator, error), s command.Span, hidden objects.Hidden, reverse bool,
 	each func(*writes.Cell, int) (bool, error)) (err error) {
