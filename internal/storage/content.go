@@ -38,8 +38,14 @@ type commits struct {
 	runBytes int // of those of ingested
 }
 
-// size is that of the keys and values in memory.
-func (c *commits) size() int { return c.changes.size() + c.runBytes }
+// size is that of the keys and values in memory, where a change counts for leastChangeBytes on average.
+func (c *commits) size() int {
+	return max(c.changes.size(), leastChangeBytes*len(c.changes.list)) + c.runBytes
+}
+
+// leastChangeBytes keeps batches of short keys from having too many. Pebble reckons some 200 bytes of a memtable for each, and flushes
+// whatever the memtable has where a batch may take half of it.
+const leastChangeBytes = 100
 
 func (c *commits) empty() bool { return len(c.changes.list)+len(c.ingested) == 0 }
 
