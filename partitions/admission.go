@@ -50,7 +50,7 @@ type entry struct {
 func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (entry, error) {
 	var began time.Time
 	if isStep(body, cost) {
-		if err := a.awaitStep(ctx); err != nil {
+		if err := a.awaitStep(ctx, body); err != nil {
 			return entry{}, err
 		}
 		began = time.Now()

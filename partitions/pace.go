@@ -14,8 +14,10 @@ import (
 const (
 	// stepCost is the least that a command costs which counts as a step.
 	stepCost = 500 * time.Microsecond
-	// stepSpacing is the time from one step to the next, as a multiple of what a step takes, while others keep coming.
-	stepSpacing = 2
+	// stepSpacing is the time from one step to the next, as a multiple of what a step takes, while others keep coming. That of
+	// an index is longer: its entries are compacted again and again, which takes as long as the steps, and nobody waits for it but who has made it.
+	stepSpacing  = 2
+	indexSpacing = 3
 	// sharedTime is for how long after another's command steps come one at a time.
 	sharedTime = time.Second
 	// longestStep bounds what counts of a step's time, which may have waited for something else, and longestPause what a step
@@ -33,13 +35,13 @@ type pace struct {
 	step   time.Duration // what a step takes, smoothed
 }
 
-// reserve returns how long a step has to wait. others counts the commands of others so far.
-func (p *pace) reserve(now time.Time, others uint64) time.Duration {
+// reserve returns how long a step has to wait. others counts the commands of others so far, and times is the spacing where some have come.
+func (p *pace) reserve(now time.Time, others uint64, times time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	spacing := p.step
 	if others != p.others {
-		p.others, p.shared, spacing = others, now.Add(sharedTime), stepSpacing*p.step
+		p.others, p.shared, spacing = others, now.Add(sharedTime), times*p.step
 	}
 	if now.After(p.shared) {
 		return 0
@@ -81,11 +83,15 @@ func isSmall(body command.Body) bool {
 }
 
 // awaitStep waits until a step may enter the log.
-func (a *admission) awaitStep(ctx context.Context) error {
+func (a *admission) awaitStep(ctx context.Context, step command.Body) error {
 	a.mu.Lock()
 	others := a.small
 	a.mu.Unlock()
-	wait := a.pace.reserve(time.Now(), others)
+	times := time.Duration(stepSpacing)
+	if _, builds := step.(*command.BuildIndex); builds {
+		times = indexSpacing
+	}
+	wait := a.pace.reserve(time.Now(), others, times)
 	if wait == 0 {
 		return nil
 	}

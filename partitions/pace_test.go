@@ -24,13 +24,13 @@ func TestPace(t *testing.T) {
 		{sharedTime, 1, 0}, {0, 1, 0},
 	} {
 		now = now.Add(c.later)
-		if got := p.reserve(now, c.others); got != c.want {
+		if got := p.reserve(now, c.others, stepSpacing); got != c.want {
 			t.Errorf("step %d waits for %s, want %s", i, got, c.want)
 		}
 	}
 	for others := range uint64(1000) {
 		p.took(time.Hour)
-		if got := p.reserve(now, others); got > longestPause || p.step > longestStep {
+		if got := p.reserve(now, others, stepSpacing); got > longestPause || p.step > longestStep {
 			t.Fatalf("a step of %s waits for %s", p.step, got)
 		}
 	}

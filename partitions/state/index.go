@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/object"
@@ -52,15 +53,19 @@ func (x *entry) head(id object.ID) (h indexes.Head, found bool, err error) {
 	return h, found && err == nil, err
 }
 
-// Unbuilt returns commands that go on with building the partition's local indexes; nil where all are built.
+// Unbuilt returns commands that go on with building the partition's local indexes; nil where all are built. The local entries of
+// a unique one wait for its global ones, which a client waits for, and which a duplicate may end.
 func (m *Machine) Unbuilt() (list []command.BuildIndex) {
 	v := m.Published.Load()
 	if v == nil || v.Unbuilt == 0 {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Tables)) {
-		for _, x := range v.Tables[id].Unbuilt {
-			list = append(list, command.BuildIndex{Table: id, Index: x})
+		t := v.Tables[id]
+		for _, x := range t.Unbuilt {
+			if !slices.ContainsFunc(t.Desc.Indexes, func(d catalog.Index) bool { return d.OID == x && d.Building }) {
+				list = append(list, command.BuildIndex{Table: id, Index: x})
+			}
 		}
 	}
 	return list
