@@ -313,7 +313,7 @@ func (e *Execution) withoutEntries(ctx context.Context, t *catalog.Table, x *cat
 		case have == nil:
 			there[ids[i]] = values[i]
 			missing = append(missing, c)
-		case !slices.EqualFunc(have[len(n.keys):], values[i][len(n.keys):], datum.Equal):
+		case !n.sameRow(have, values[i]):
 			return nil, n.duplicate(values[i]), nil
 		}
 	}

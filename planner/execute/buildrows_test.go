@@ -63,18 +63,92 @@ func TestBuildBesideChanges(t *testing.T) {
 			if err != nil {
 				t.Errorf("%s: %v", change.sql, err)
 			}
-			a := b.w.Catalog().Names[catalog.Name{Schema: catalog.PublicSchema, Name: "a"}]
-			problems, err := b.x.CheckTable(t.Context(), a.OID, &b.s)
-			for range 10 { // not all partitions have all descriptors yet
-				if err != nil {
-					problems, err = b.x.CheckTable(t.Context(), a.OID, &b.s)
-				}
-			}
-			if err != nil || len(problems) > 0 {
-				t.Errorf("%s: %v %v", change.sql, problems, err)
-			}
+			b.agrees(t, change.sql)
 			b.must(nil, "DROP INDEX u")
 		}
+	})
+}
+
+// agrees fails the test where the indexes of table a do not agree with its rows.
+func (b *bank) agrees(t *testing.T, when string) {
+	t.Helper()
+	a := b.w.Catalog().Names[catalog.Name{Schema: catalog.PublicSchema, Name: "a"}]
+	problems, err := b.x.CheckTable(t.Context(), a.OID, &b.s)
+	for range 10 { // not all partitions have all descriptors yet
+		if err != nil {
+			problems, err = b.x.CheckTable(t.Context(), a.OID, &b.s)
+		}
+	}
+	if err != nil || len(problems) > 0 {
+		t.Errorf("%s: %v %v", when, problems, err)
+	}
+}
+
+// uniqueKinds add a constraint that is checked at once, and one that is deferred.
+var uniqueKinds = []string{"ALTER TABLE a ADD CONSTRAINT u UNIQUE (n)", "ALTER TABLE a ADD CONSTRAINT u UNIQUE (n) DEFERRABLE INITIALLY DEFERRED"}
+
+// TestBuildBesideDuplicatesThatGo has two rows with the same key while an index is built, of which one has the entry. When the other
+// loses the key, the entry stays.
+func TestBuildBesideDuplicatesThatGo(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		for _, add := range uniqueKinds {
+			for _, changes := range []string{
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE id = 3",
+				"INSERT INTO a VALUES (9, 3); UPDATE a SET n = 30 WHERE id = 3",
+				"UPDATE a SET n = 3 WHERE id = 1; DELETE FROM a WHERE id = 3",
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE n = 3; INSERT INTO a VALUES (8, 3)",
+				"INSERT INTO a VALUES (9, 3); DELETE FROM a WHERE id = 9",
+				"INSERT INTO a VALUES (9, 3); UPDATE a SET n = id WHERE n = 3",
+			} {
+				b.must(nil, "DELETE FROM a")
+				b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+				var changed atomic.Bool
+				b.w.SetHook(func(step string, _ object.PartitionID) error {
+					if step == "transact" && changed.CompareAndSwap(false, true) {
+						for sql := range strings.SplitSeq(changes, "; ") {
+							b.must(nil, sql)
+						}
+					}
+					return nil
+				})
+				b.must(nil, add)
+				b.w.SetHook(nil)
+				b.agrees(t, add+" beside "+changes)
+				b.must(nil, "ALTER TABLE a DROP CONSTRAINT u")
+			}
+		}
+	})
+}
+
+// TestBuildBesideDeferredCheck has the building come between the check of a deferred constraint and its COMMIT.
+func TestBuildBesideDeferredCheck(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "DELETE FROM a")
+		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		var commits atomic.Int32
+		checked, ended := make(chan struct{}), make(chan error, 1)
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step != "transact" {
+				return nil
+			}
+			switch commits.Add(1) {
+			case 1: // of the building
+				b.must(tx, "DELETE FROM a WHERE id = 3")
+				go func() { ended <- tx.Commit(t.Context()) }()
+				<-checked
+			case 2:
+				close(checked)
+				time.Sleep(20 * time.Millisecond)
+			}
+			return nil
+		})
+		b.must(nil, uniqueKinds[1])
+		b.w.SetHook(nil)
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+		b.agrees(t, "in the end")
 	})
 }
 

@@ -133,7 +133,7 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 
 // dropStale deletes those of some entries that their rows do not have any more.
 func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) error {
-	there, err := e.find(ctx, n.of, n.rowColumns(), ids, 0)
+	there, err := e.owners(ctx, n, ids)
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 	if err != nil {
 		return err
 	}
-	var gone []object.ID
+	var gone []removedEntry
 	made := make(map[object.ID][]datum.Datum)
 	for i, c := range changes {
 		if err := look(ctx, i); err != nil {
@@ -133,7 +133,7 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 			continue
 		}
 		if old != "" {
-			gone = append(gone, old)
+			gone = append(gone, removedEntry{old, before})
 		}
 		if id == "" {
 			continue
@@ -143,7 +143,7 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 		}
 		made[id] = values
 	}
-	if err := e.writeEntries(ctx, command.Delete, n, gone, nil); err != nil {
+	if err := e.deleteEntries(ctx, n, gone); err != nil {
 		return err
 	}
 	ids := make([]object.ID, 0, len(made))
@@ -153,6 +153,49 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 	return e.writeEntries(ctx, command.Create, n, ids, made)
 }
 
+// removedEntry is an entry that a row has had, or would have been given.
+type removedEntry struct {
+	id     object.ID
+	values []datum.Datum
+}
+
+// deleteEntries deletes the entries of rows that have lost them. While a unique index is built a row may have had none, and another
+// one with the same keys may have it: that keeps it.
+func (e *Execution) deleteEntries(ctx context.Context, n *entries, gone []removedEntry) error {
+	ids := make([]object.ID, len(gone))
+	for i := range gone {
+		ids[i] = gone[i].id
+	}
+	if n.index.Building && n.index.Unique {
+		there, err := e.owners(ctx, n, ids)
+		if err != nil {
+			return err
+		}
+		ids = ids[:0]
+		for _, g := range gone {
+			if have := there[g.id]; have == nil || n.sameRow(have, g.values) {
+				ids = append(ids, g.id)
+			}
+		}
+	}
+	return e.writeEntries(ctx, command.Delete, n, ids, nil)
+}
+
+// owners reads entries of a unique index that may have to go. While that is built it locks them, also those that are not there: nobody
+// is to make one for a row as it was.
+func (e *Execution) owners(ctx context.Context, n *entries, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	var mode command.RowLock
+	if n.index.Building {
+		mode = command.ForUpdate
+	}
+	return e.find(ctx, n.of, n.rowColumns(), ids, mode)
+}
+
+// sameRow reports whether the values of two entries name one row.
+func (n *entries) sameRow(a, b []datum.Datum) bool {
+	return slices.EqualFunc(a[len(n.keys):], b[len(n.keys):], datum.Equal)
+}
+
 // writeEntries creates or deletes entries. Who creates one that exists waits for the transaction that has
 // made it, and then fails.
 func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n *entries, ids []object.ID, values map[object.ID][]datum.Datum) error {
@@ -160,6 +203,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 		return nil
 	}
 	slices.Sort(ids)
+	ids = slices.Compact(ids) // rows that a unique index has not come to yet may have the same keys
 	w := &writing{}
 	if err := w.prepare(ctx, e, n.of, kind, &plan.Program{}, ids); err != nil {
 		return err
