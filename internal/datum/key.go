@@ -36,7 +36,8 @@ const (
 // bytes order as the values do (NULL last), equal values have equal bytes, and
 // no encoding is the prefix of another, so that parts can be strung together
 // and the encoding of the first columns is a prefix of all keys that begin with
-// these values (see PrefixEnd). json and jsonb are refused with 0A000.
+// these values (see PrefixEnd). Of jsonb only equal values have equal
+// bytes: their order is another one. json is refused with 0A000.
 //
 // Of a value that takes MaxKeyPart bytes or more only the beginning is encoded. No stored key is so long, and it
 // orders among those as the whole value would.
@@ -60,6 +61,8 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 		return append(dst, 0, 1), nil
 	case KindCIText:
 		return append(AppendKeyPrefix(dst, Datum{s: strings.ToLower(d.s)}), 0, 1), nil
+	case KindJSONB:
+		return appendJSONBKey(dst, d.s, math.MaxInt, nil)
 	case KindBool:
 		return append(dst, 1+byte(d.n)), nil
 	case KindUUID:
@@ -78,6 +81,36 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	return dst, pgerror.NotSupported("a key of type %s", t)
 }
 
+// appendJSONBKey encodes the text of a jsonb without the zeros at the ends of fractions, which are all that equal ones differ in. end is as for
+// appendLongKey.
+func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error) {
+	for dst = append(dst, keyHead); s != "" && len(dst) < end; {
+		piece := s[:min(len(s), MaxKeyPart)]
+		n := strings.IndexAny(piece, `".`)
+		token := piece
+		switch {
+		case n < 0:
+			n = len(piece)
+		case n > 0:
+			token = s[:n]
+		case s[0] == '"':
+			n = jsonExtent(s[:min(len(s), end-len(dst))], m)
+			token = s[:n]
+		default:
+			n = len(s) - len(strings.TrimLeft(s[1:], "0123456789"))
+			token = strings.TrimSuffix(strings.TrimRight(s[:n], "0"), ".")
+		}
+		if dst, err = grow(m, dst, len(token)+2); err == nil {
+			err = Spent(m, n)
+		}
+		if err != nil {
+			return dst, err
+		}
+		dst, s = append(dst, token...), s[n:]
+	}
+	return append(dst, 0, 1), nil
+}
+
 // MaxKeyPart is the size from which on AppendKey cuts a value.
 const MaxKeyPart = 64 << 10
 
@@ -91,6 +124,8 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, er
 	switch {
 	case d.kind == KindArray:
 		return appendArrayKey(dst, &d.x.arr, end, m)
+	case d.kind == KindJSONB:
+		return appendJSONBKey(dst, d.s, end, m)
 	case d.kind != KindText && d.kind != KindBytes && d.kind != KindCIText:
 		return appendShortKey(dst, d, t)
 	}

@@ -40,7 +40,7 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 			return Datum{}, nil, err
 		}
 		return Datum{kind: k, n: n}, rest, nil
-	case KindText, KindBytes, KindCIText:
+	case KindText, KindBytes, KindCIText, KindJSONB:
 		s, rest, err := decodeKeyString(b)
 		if err != nil {
 			return Datum{}, nil, err

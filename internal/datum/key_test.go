@@ -136,7 +136,7 @@ func TestKeyScale(t *testing.T) {
 			t.Errorf("%s gives %s, %v", s, AppendText(nil, back[0], typ, nil), err)
 		}
 	}
-	if _, err := AppendKey(nil, NewJSONB("{}"), JSONB); err == nil {
-		t.Error("jsonb is a key")
+	if _, err := AppendKey(nil, NewJSON("{}"), JSON); err == nil {
+		t.Error("json is a key")
 	}
 }

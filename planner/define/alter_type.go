@@ -209,7 +209,7 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 				}
 				anew, key.Type = anew || !key.Type.Is(value.Type()), value.Type()
 			}
-			if err := keyable(key.Type); err != nil && x.Global() {
+			if err := indexable(key.Type); err != nil && x.Global() {
 				return err
 			}
 		}

@@ -106,14 +106,22 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	return nil
 }
 
-// keyable refuses types that keys cannot hold.
+// keyable refuses types that the keys of rows cannot hold, which are read in their order.
 func keyable(t datum.Type) error {
+	if elem, _ := t.Elem(); t.Is(datum.JSONB) || elem.Is(datum.JSONB) {
+		return pgerror.NotSupported("a primary key of type %s", t).WithHint("It can be UNIQUE.")
+	}
+	return indexable(t)
+}
+
+// indexable refuses types that the keys of global indexes cannot hold, which are only looked up.
+func indexable(t datum.Type) error {
 	if t.Is(datum.JSON) {
 		return pgerror.New(pgerror.UndefinedObject, `data type json has no default operator class for access method "btree"`).
 			WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 	}
-	if elem, _ := t.Elem(); t.Is(datum.JSONB) || elem.Is(datum.JSONB) || elem.Is(datum.JSON) {
-		return pgerror.NotSupported("a primary key of type %s", t)
+	if elem, _ := t.Elem(); elem.Is(datum.JSON) {
+		return pgerror.NotSupported("a key of type %s", t)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (a *alterer) index(s *ast.CreateIndex) error {
 			return err
 		}
 		if x.Global() {
-			if err := keyable(k.Type); err != nil {
+			if err := indexable(k.Type); err != nil {
 				return err
 			}
 		}
@@ -294,7 +294,7 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct, Include: include}
 	names := make([]string, len(columns))
 	for i, c := range columns {
-		if err := keyable(t.Columns[c].Type); err != nil {
+		if err := indexable(t.Columns[c].Type); err != nil {
 			return err
 		}
 		x.Keys, names[i] = append(x.Keys, catalog.IndexKey{Column: c, Type: t.Columns[c].Type}), t.Columns[c].Name

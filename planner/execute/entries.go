@@ -227,7 +227,7 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	}
 	for _, id := range ids {
 		if there[id] != nil {
-			return n.duplicate(there[id])
+			return n.duplicate(values[id])
 		}
 	}
 	return err
