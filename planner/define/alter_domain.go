@@ -233,32 +233,41 @@ func castsTo(t *catalog.Table, domains map[object.OID][]catalog.Check) bool {
 
 // storedIn are the encoded expressions of a table's definition.
 func storedIn(t *catalog.Table) (stored [][]byte) {
-	add := func(d *catalog.Default) {
-		if d != nil {
-			stored = append(stored, d.Expr)
-		}
-	}
-	condition := func(c *catalog.Condition) {
-		if c != nil {
-			stored = append(stored, c.Expr)
-		}
-	}
 	for i := range t.Columns {
-		add(t.Columns[i].Default)
-		add(t.Columns[i].Generated)
+		stored = append(append(stored, storedDefault(t.Columns[i].Default)...), storedDefault(t.Columns[i].Generated)...)
 	}
 	for i := range t.Checks {
 		stored = append(stored, t.Checks[i].Expr)
 	}
 	for i := range t.Indexes {
-		condition(t.Indexes[i].Where)
-		for _, k := range t.Indexes[i].Keys {
-			condition(k.Value)
+		stored = append(stored, storedInIndex(&t.Indexes[i])...)
+	}
+	for _, p := range t.Security.Policies {
+		stored = append(stored, storedConditions(p.Using, p.Check)...)
+	}
+	return stored
+}
+
+func storedDefault(d *catalog.Default) [][]byte {
+	if d == nil {
+		return nil
+	}
+	return [][]byte{d.Expr}
+}
+
+func storedConditions(list ...*catalog.Condition) (stored [][]byte) {
+	for _, c := range list {
+		if c != nil {
+			stored = append(stored, c.Expr)
 		}
 	}
-	for i := range t.Security.Policies {
-		condition(t.Security.Policies[i].Using)
-		condition(t.Security.Policies[i].Check)
+	return stored
+}
+
+func storedInIndex(x *catalog.Index) [][]byte {
+	stored := storedConditions(x.Where)
+	for _, k := range x.Keys {
+		stored = append(stored, storedConditions(k.Value)...)
 	}
 	return stored
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -91,7 +92,9 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
 		if x := snap.Definitions[id]; x.Domain != nil && !goes[id] && snap.SchemaByID(x.Schema) != nil {
-			list = append(list, d.expressionDependents(storedInDomain(x.Domain), goes, d.describedDefinition(x))...)
+			if needed := d.neededBy(goes, storedInDomain(x.Domain)); needed != nil {
+				list = append(list, dependent{ofDomain: true, name: "an expression of " + d.describedDefinition(x), on: d.describedDefinition(needed)})
+			}
 		}
 	}
 	tables := slices.SortedFunc(maps.Values(snap.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
@@ -102,30 +105,83 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 		if snap.SchemaByID(t.Schema) == nil { // another database's, which may have the extension, too
 			continue
 		}
-		listed := len(list)
-		for i := range t.Columns {
-			c, column := &t.Columns[i], catalog.ColumnRef{Table: t.OID, Column: i + 1}
-			name, of := "column "+c.Name+" of table "+d.Shown(t), snap.Type(c.Type)
-			switch {
-			case c.Dropped:
-			case of != nil && goes[of.OID]:
-				list = append(list, dependent{column: column, name: name, on: d.describedDefinition(of)})
-			case c.Domain != nil && goes[c.Domain.OID]:
-				list = append(list, dependent{column: column, name: name, on: d.describedDefinition(snap.Definitions[c.Domain.OID])})
-			case c.Serial && goes[c.Sequence]:
-				list = append(list, dependent{column: column, undefault: true, name: "default value for " + name, on: d.describedDefinition(snap.Definitions[c.Sequence])})
-			}
-		}
-		if len(list) == listed && t.View == nil { // else expressions go with their columns
-			list = append(list, d.expressionDependents(storedIn(t), goes, "table "+d.Shown(t))...)
-		}
+		list = append(list, d.partsNeeding(t, goes)...)
 	}
 	return list
 }
 
-// expressionDependents tells of the expressions of a table or a domain, if one has values of a type that goes.
-func (d *drop) expressionDependents(stored [][]byte, goes map[object.OID]bool, of string) []dependent {
-	var needed *catalog.Definition
+// partsNeeding lists the columns, defaults, conditions, indexes and policies of a table that need a definition which goes. What reads such a
+// column goes with that, and is not listed.
+func (d *drop) partsNeeding(t *catalog.Table, goes map[object.OID]bool) (list []dependent) {
+	snap, shown, gone := d.Config.Catalog, d.Shown(t), make(map[int]bool)
+	add := func(name string, needed *catalog.Definition, remove func(*alterer) error) {
+		if needed != nil {
+			list = append(list, dependent{partOf: t, remove: remove, name: name, on: d.describedDefinition(needed)})
+		}
+	}
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Dropped {
+			continue
+		}
+		name, needed := "column "+c.Name+" of table "+shown, snap.Type(c.Type)
+		switch {
+		case needed != nil && goes[needed.OID]:
+		case c.Domain != nil && goes[c.Domain.OID]:
+			needed = snap.Definitions[c.Domain.OID]
+		default:
+			needed = d.neededBy(goes, storedDefault(c.Generated))
+		}
+		if gone[i] = needed != nil; gone[i] {
+			add(name, needed, func(a *alterer) error {
+				return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: c.Name}, Cascade: true, IfExists: true})
+			})
+			continue
+		}
+		if needed = d.neededBy(goes, storedDefault(c.Default)); c.Serial && goes[c.Sequence] {
+			needed = snap.Definitions[c.Sequence]
+		}
+		add("default value for "+name, needed, func(a *alterer) error {
+			c := &a.table.Columns[i]
+			c.Default, c.Serial, c.Sequence, a.changed = nil, false, 0, true
+			return nil
+		})
+	}
+	if t.View != nil {
+		return list
+	}
+	isGone := func(column int) bool { return gone[column] }
+	for _, c := range t.Checks {
+		stored := [][]byte{c.Expr}
+		if !findNode(stored, func(x expr.Expr) bool { c, is := x.(*expr.Column); return is && gone[c.Index] }) {
+			add("constraint "+c.Name+" on table "+shown, d.neededBy(goes, stored), func(a *alterer) error {
+				a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.Check) bool { return o.Name == c.Name }), true
+				return nil
+			})
+		}
+	}
+	for _, x := range t.Indexes {
+		if name := "index " + strings.TrimSuffix(shown, t.Name) + x.Name; !slices.ContainsFunc(x.Reads, isGone) {
+			add(name, d.neededBy(goes, storedInIndex(&x)), func(a *alterer) error {
+				if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == x.OID }); i >= 0 {
+					return a.removeIndex(i, true, name)
+				}
+				return nil
+			})
+		}
+	}
+	for _, p := range t.Security.Policies {
+		add("policy "+p.Name+" on table "+shown, d.neededBy(goes, storedConditions(p.Using, p.Check)), func(a *alterer) error {
+			named := func(o catalog.RowPolicy) bool { return o.Name == p.Name }
+			a.table.Security.Policies, a.changed = slices.DeleteFunc(a.table.Security.Policies, named), true
+			return nil
+		})
+	}
+	return list
+}
+
+// neededBy is a type that goes, of which one of some encoded expressions has values; nil: there is none.
+func (d *drop) neededBy(goes map[object.OID]bool, stored [][]byte) (needed *catalog.Definition) {
 	if !findNode(stored, func(x expr.Expr) bool {
 		t := x.Type()
 		if domain, is := x.(*expr.Domain); is {
@@ -136,38 +192,31 @@ func (d *drop) expressionDependents(stored [][]byte, goes map[object.OID]bool, o
 	}) {
 		return nil
 	}
-	return []dependent{{expression: true, name: "an expression of " + of, on: d.describedDefinition(needed)}}
+	return needed
 }
 
 // storedInDomain are the encoded expressions of a domain.
-func storedInDomain(d *catalog.Domain) (stored [][]byte) {
-	if d.Default != nil {
-		stored = append(stored, d.Default.Expr)
-	}
+func storedInDomain(d *catalog.Domain) [][]byte {
+	stored := storedDefault(d.Default)
 	for _, c := range d.Checks {
 		stored = append(stored, c.Expr)
 	}
 	return stored
 }
 
-// alterTables takes columns, or their defaults, from the tables that stay.
+// alterTables takes their parts from the tables that stay.
 func (d *drop) alterTables(list []dependent) (changes []catalog.Change, err error) {
 	var alterers []*alterer
 	for _, x := range list {
-		if x.column.Table == 0 {
+		if x.partOf == nil {
 			continue
 		}
-		at := slices.IndexFunc(alterers, func(a *alterer) bool { return a.base.OID == x.column.Table })
+		at := slices.IndexFunc(alterers, func(a *alterer) bool { return a.base.OID == x.partOf.OID })
 		if at < 0 {
-			t := d.Config.Catalog.TableByOID(x.column.Table)
-			d.Use(t)
-			at, alterers = len(alterers), append(alterers, newAlterer(d.binder, t))
+			d.Use(x.partOf)
+			at, alterers = len(alterers), append(alterers, newAlterer(d.binder, x.partOf))
 		}
-		a := alterers[at]
-		c := &a.table.Columns[x.column.Column-1]
-		if x.undefault {
-			c.Serial, c.Sequence, a.changed = false, 0, true
-		} else if err := a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: c.Name}, Cascade: true}); err != nil {
+		if err := x.remove(alterers[at]); err != nil {
 			return nil, err
 		}
 	}

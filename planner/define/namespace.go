@@ -151,12 +151,12 @@ type dependent struct {
 	table *catalog.Table // nil: a foreign key, which ends with the table that it refers to
 	name  string         // as messages have it
 	on    string
-	// definition goes, or a column of a table that stays, or its default.
+	// definition goes, or a part of a table that stays, which remove takes from it.
 	definition *catalog.Definition
-	column     catalog.ColumnRef
-	undefault  bool
-	// expression says that it is a condition, a default or an index: these are not dropped with a type.
-	expression bool
+	partOf     *catalog.Table
+	remove     func(*alterer) error
+	// ofDomain says that it is a condition or the default of a domain: these are not dropped with a type.
+	ofDomain bool
 }
 
 // dependents lists what depends on what is dropped and is not dropped itself, in PostgreSQL's
@@ -218,8 +218,8 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 		return nil, d.Denied(err.WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too."))
 	}
 	for i, x := range list {
-		if x.expression {
-			return nil, d.Denied(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint, default or index first."))
+		if x.ofDomain {
+			return nil, d.Denied(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first."))
 		}
 		if lines[i] = x.name; x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, refOf(x.table))
