@@ -161,6 +161,21 @@ func (s *Source) columnsOf(c *class) []column {
 	return s.tableColumns(c.table)
 }
 
+// systemColumns are those that every table has in PostgreSQL, with negative numbers.
+var systemColumns = []column{
+	{number: -6, name: "tableoid", typ: datum.OID, notNull: true}, {number: -5, name: "cmax", typ: datum.CID, notNull: true},
+	{number: -4, name: "xmax", typ: datum.XID, notNull: true}, {number: -3, name: "cmin", typ: datum.CID, notNull: true},
+	{number: -2, name: "xmin", typ: datum.XID, notNull: true}, {number: -1, name: "ctid", typ: datum.TID, notNull: true},
+}
+
+// systemColumnsOf are those of a class. Views and indexes have none.
+func systemColumnsOf(c *class) []column {
+	if c.kind == viewKind || c.kind == indexKind {
+		return nil
+	}
+	return systemColumns
+}
+
 func (s *Source) tableColumns(t *catalog.Table) []column {
 	grants := s.Entry(t.OID, catalog.TableClass).Columns
 	list := make([]column, 0, len(t.Columns))
@@ -194,7 +209,7 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 // pgAttribute is pg_attribute.
 func pgAttribute(r *rows) {
 	for _, c := range r.classesOf("attrelid") {
-		for _, a := range r.columnsOf(c) {
+		for _, a := range slices.Concat(systemColumnsOf(c), r.columnsOf(c)) {
 			r.set("attrelid", integer(c.oid))
 			r.set("attname", text(a.name))
 			r.set("atttypid", integer(a.typ.OID))
@@ -203,7 +218,9 @@ func pgAttribute(r *rows) {
 				r.set("atttypid", integer(a.domain))
 				r.set("atttypmod", integer(-1))
 			}
-			r.set("attstattarget", integer(-1))
+			if a.number > 0 {
+				r.set("attstattarget", integer(-1))
+			}
 			r.set("attnum", integer(a.number))
 			r.set("attcacheoff", integer(-1))
 			r.set("attnotnull", datum.NewBool(a.notNull))

@@ -32,3 +32,8 @@ ALTER TABLE ctid_pair ADD COLUMN ctid int;
 UPDATE ctid_pair SET xmin = 3;
 SELECT xmin FROM (SELECT 1) x;
 DROP TABLE ctid_job, ctid_entry, ctid_pair;
+CREATE TABLE attributed (id serial PRIMARY KEY);
+CREATE VIEW attributed_view AS SELECT * FROM attributed;
+SELECT relname, attname, attnum, atttypid::regtype, attlen, attnotnull, attstattarget, attbyval, attalign, attislocal FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+    WHERE (relname LIKE 'attributed%' OR relname IN ('pg_class', 'pg_tables')) AND attnum < 0 ORDER BY 1, 3;
+DROP TABLE attributed CASCADE;
