@@ -28,6 +28,7 @@ func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.All()},
 		{Grantee: privilege.Public, Grantor: entry.Owner, Rights: privilege.Usage},
 	}
+	entry.Comments = []catalog.Comment{{Part: catalog.WholePart, Text: "standard public schema"}} // pg_dump would write that it has none
 	return e.changed(ctx, e.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
 }
 
