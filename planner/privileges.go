@@ -24,9 +24,7 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 		id := object.RoleID(given[0].Int())
 		if given[0].Kind() == datum.KindText {
 			var err error
-			if id, err = roleNamed(snap, given[0].Text()); err != nil && given[0].Text() == s.now.acting.name {
-				id = s.role() // see logIn
-			} else if err != nil {
+			if id, err = s.roleNamed(snap, given[0].Text()); err != nil {
 				return datum.Null, err
 			}
 		}
@@ -43,7 +41,7 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 // may is hasPrivilege for a role and names. The privileges are args[about].
 func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
 	if function == "pg_has_role" {
-		return hasRole(snap, actor, args[0], args[1])
+		return s.hasRole(snap, actor, args[0], args[1])
 	}
 	if strings.Contains(function, "_table_") || strings.Contains(function, "_column_") {
 		if of, secret := s.catalogSource().OfSystem(args[0]); of {
@@ -159,8 +157,8 @@ func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string)
 }
 
 // hasRole is pg_has_role.
-func hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bool, error) {
-	id, err := roleNamed(snap, role)
+func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bool, error) {
+	id, err := s.roleNamed(snap, role)
 	if err != nil {
 		return false, err
 	}
@@ -181,12 +179,16 @@ func hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bo
 	return has, nil
 }
 
-func roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, error) {
+// roleNamed is the role that a function is asked about. A client that has no role of its name means the one that it acts as; see logIn.
+func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, error) {
 	if name == "public" {
 		return privilege.Public, nil
 	}
 	if r := snap.Role(name); r != nil {
 		return r.ID, nil
+	}
+	if name == s.now.acting.name {
+		return s.role(), nil
 	}
 	return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
 }

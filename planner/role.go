@@ -147,6 +147,9 @@ func (s *Session) mayBecome(key, name string) error {
 		return nil
 	}
 	role := s.known().Role(name)
+	if role == nil && name == login.name && s.login == 0 { // it has come in without a role of its name
+		role = s.roleOf(login.id)
+	}
 	if role == nil && s.ctx != nil { // it may be new
 		_ = s.backend.deps.Catalog.Refresh(s.ctx)
 		role = s.known().Role(name)

@@ -52,11 +52,18 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 		schemas = append(schemas[:i], schema.ID)
 	}
 	makers := s.For
-	if self := b.Config.Catalog.RoleByID(b.Config.Role); makers == nil && self != nil {
-		makers = []ast.RoleName{{Ident: ast.Ident{Name: self.Name}}}
+	if makers == nil {
+		makers = []ast.RoleName{{}} // CURRENT_USER
 	}
 	r := &roles{b: b}
 	for _, name := range makers {
+		id, err := b.holderID(name)
+		if err != nil {
+			return nil, err
+		}
+		if holder := b.Config.Catalog.RoleByID(id); holder != nil {
+			name = ast.RoleName{Ident: ast.Ident{Name: holder.Name}}
+		}
 		maker, err := r.take(name)
 		if err != nil {
 			return nil, err

@@ -25,6 +25,8 @@ type Source struct {
 type Session struct {
 	// Actor is whose privileges count; nil: who may do anything.
 	Actor *catalog.Actor
+	// User is what the session calls that role. A client that had to prove nothing may have come in under any name.
+	User string
 	// Path are the schemas that names without one are looked up in, pg_catalog among them.
 	Path     []object.OID
 	Database string

@@ -1,0 +1,30 @@
+package planner
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// TestClientWithoutRole holds that a client which had to prove nothing, and has no role of its name, can name itself wherever the role
+// that it acts as is meant. Installers do.
+func TestClientWithoutRole(t *testing.T) {
+	c := connectAs(t, newBackend(t, memory.New(2), Config{}), "me", nil)
+	for _, step := range []struct{ sql, want string }{
+		{"CREATE ROLE reader", "CREATE ROLE"},
+		{"SET ROLE me", "SET"},
+		{"ALTER DEFAULT PRIVILEGES FOR ROLE me GRANT SELECT ON TABLES TO reader", "ALTER DEFAULT PRIVILEGES"},
+		{"CREATE TABLE t (id int)", "CREATE TABLE"},
+		{"SELECT current_user || ' ' || pg_has_role('me', 'USAGE') || ' ' || has_table_privilege('reader', 't', 'SELECT')", "me true true"},
+		{"SELECT 'owns ' || (relowner = current_user::regrole) FROM pg_class WHERE relname = 't'", "owns true"},
+		{"SET ROLE reader", "SET"},
+		{"SELECT pg_has_role('me', 'USAGE')", "42704"},
+		{"SET SESSION AUTHORIZATION reader", "SET"},
+		{"SET ROLE me", "42501"},
+	} {
+		if err := c.query(t.Context(), step.sql); !strings.Contains(c.take()+sqlState(err), step.want) {
+			t.Errorf("%s: %v, should give %s", step.sql, err, step.want)
+		}
+	}
+}
