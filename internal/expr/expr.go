@@ -217,6 +217,27 @@ func belowList(stop Interrupter, children []Expr) (extent, error) {
 	return extent{depth: depth + 1, traits: all | foldable, nodes: int32(nodes), constants: constants}, nil
 }
 
+// Holds reports whether a filter lets a row pass. Of an AND it evaluates nothing behind a term that is not true, also where that is NULL.
+func Holds(filter Expr, env *Env) (bool, error) {
+	and, ok := filter.(*And)
+	if !ok {
+		isTrue, _, err := EvalBool(filter, env)
+		return isTrue, err
+	}
+	if err := env.spendOn(&and.ext); err != nil {
+		return false, err
+	}
+	for i, term := range and.Args {
+		if err := env.interruptedAt(i); err != nil {
+			return false, err
+		}
+		if isTrue, _, err := EvalBool(term, env); err != nil || !isTrue {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // EvalBool evaluates a condition as WHERE and CHECK's violations need it: the
 // result is whether it is true; isNull tells NULL from false.
 func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {

@@ -49,6 +49,23 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	return ok
 }
 
+// guardsFirst orders the terms of a condition so that those which cannot fail come before those which can. SQL promises no order, but
+// PostgreSQL takes the cheap ones first, and applications rely on it: value::numeric = 5 AND field = 2.
+func (p *Planner) guardsFirst(terms []expr.Expr) []expr.Expr {
+	if len(terms) < 2 {
+		return terms
+	}
+	var guards, others []expr.Expr
+	for _, x := range terms {
+		if p.alive() == nil && !expr.HasSubquery(x) && p.cannotFail(x, nil) {
+			guards = append(guards, x)
+		} else {
+			others = append(others, x)
+		}
+	}
+	return append(guards, others...)
+}
+
 // isTotal reports whether a call has a value for all arguments. same tells which of them are the same for all rows.
 func isTotal(x *expr.Call, same func(expr.Expr) bool) bool {
 	switch x.Op {

@@ -51,7 +51,7 @@ func (p *Planner) Restrict(to *plan.Program, t *catalog.Table, secure, where exp
 		}
 	}
 	to.Beside = to.Beside || len(guard) > 0
-	to.Filter, err = p.guarded(guard, filter)
+	to.Filter, err = p.guarded(guard, p.guardsFirst(filter))
 	return a, err
 }
 

@@ -67,6 +67,8 @@ func (s leaves) empty() bool { return !s.meets(s) }
 type condition struct {
 	expr.Expr
 	of leaves
+	// rank is its place among those of the statement: those of ON, and of queries in FROM, come before those around them.
+	rank int
 }
 
 // numbered finds relations by their columns.
@@ -94,7 +96,8 @@ func (n *numbered) of(c logical.ColumnID) *leaf {
 }
 
 func (j *joining) condition(x expr.Expr) condition {
-	c := condition{Expr: x}
+	j.conditioned++
+	c := condition{Expr: x, rank: j.conditioned}
 	_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
 		if col, ok := e.(*expr.Column); ok {
 			if l := j.of(col.Index); l != nil {

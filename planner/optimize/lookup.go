@@ -90,7 +90,7 @@ func (j *joining) keyScan(t *logical.Table, l *leaf, keys []lookUpKey) (*plan.Sc
 		if err != nil {
 			return nil, nil
 		}
-		conds = append(conds, condition{Expr: x})
+		conds = append(conds, j.condition(x))
 	}
 	where, err := j.planner.allOf(conds)
 	if err != nil {

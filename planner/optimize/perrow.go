@@ -273,7 +273,7 @@ func flat(q *logical.Select) (*logical.Select, error) {
 		case out.Where == nil:
 			out.Where = s.Query.Where
 		case s.Query.Where != nil:
-			if out.Where, err = expr.NewAnd(out.Where, s.Query.Where); err != nil {
+			if out.Where, err = expr.NewAnd(s.Query.Where, out.Where); err != nil {
 				return nil, err
 			}
 		}

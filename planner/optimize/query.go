@@ -29,7 +29,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if t, ok := q.From.(*logical.Table); ok && !asks(q) {
 		return p.overTable(q, t, q.Where)
 	}
-	j := &joining{planner: p, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
+	j := &joining{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
 	tree, err := j.tree(q.From, false)
 	if err != nil {
 		return nil, err
@@ -192,13 +192,14 @@ func Remote(x expr.Expr) bool {
 	return ok
 }
 
+// allOf is a condition that holds where all do; nil where there are none.
 func (p *Planner) allOf(conds []condition) (expr.Expr, error) {
 	if len(conds) == 0 {
 		return nil, nil
 	}
 	list := make([]expr.Expr, len(conds))
-	for i, c := range conds {
+	for i, c := range slices.SortedStableFunc(slices.Values(conds), func(a, b condition) int { return a.rank - b.rank }) {
 		list[i] = c.Expr
 	}
-	return expr.NewAndWithin(p.Folder.Interrupt, list)
+	return expr.NewAndWithin(p.Folder.Interrupt, p.guardsFirst(list))
 }

@@ -35,7 +35,7 @@ func (j *joining) semiJoin(c condition) (*outerJoin, error) {
 	if err := j.planner.alive(); err != nil {
 		return nil, err
 	}
-	if len(e.Params) > 0 && !(canMerge(&q, false) && innerOnly(q.From)) {
+	if len(e.Params) > 0 && !(canMerge(&q, false, func(int) bool { return false }) && innerOnly(q.From)) {
 		return nil, nil
 	}
 	for i, p := range append(e.Params[:len(e.Params):len(e.Params)], e.Operands...) {

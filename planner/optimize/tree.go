@@ -65,6 +65,10 @@ type joining struct {
 	// columns and params are what stands for those of queries that have become part of this one.
 	columns map[logical.ColumnID]expr.Expr
 	params  map[*expr.Param]expr.Expr
+	// query is the one whose FROM is joined, and uses are how it reads the columns of that; nil until somebody asks.
+	query       *logical.Select
+	uses        map[logical.ColumnID]use
+	conditioned int // counts the conditions
 }
 
 // tree makes the tree of a relation. below says that the relation's rows may be missing, with
@@ -165,7 +169,8 @@ func (j *joining) join(r *logical.Join, below bool) (node, error) {
 // subquery makes the relations of a query in FROM some of the query around it, where that changes
 // nothing; others are planned by themselves.
 func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
-	if !canMerge(r.Query, below) || len(r.Params) > 0 && !innerOnly(r.Query.From) {
+	shownOnce := func(i int) bool { return j.shownOnce(r.Base+i) && j.planner.asksTheSame(r.Query.Output[i].Expr) }
+	if !canMerge(r.Query, below, shownOnce) || len(r.Params) > 0 && !innerOnly(r.Query.From) {
 		return j.leaf(r, r.Base)
 	}
 	for i, p := range r.Params {
@@ -192,7 +197,7 @@ func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if _, plain := c.Expr.(*expr.Column); !plain && !small(x) { // it would double from query to query
+		if _, plain := c.Expr.(*expr.Column); !plain && !small(x) && !shownOnce(i) { // it would double from query to query
 			j.forget(before)
 			return j.leaf(r, r.Base)
 		}
@@ -227,16 +232,17 @@ func rowByRow(q *logical.Select) bool {
 	return true
 }
 
-// canMerge reports whether a query in FROM does nothing that has to be done before the rest.
-func canMerge(q *logical.Select, below bool) bool {
+// canMerge reports whether a query in FROM does nothing that has to be done before the rest. Columns with queries in them
+// it may have where they are shown once: these are computed behind the join then, for the rows that it leaves.
+func canMerge(q *logical.Select, below bool, shownOnce func(column int) bool) bool {
 	if !rowByRow(q) {
 		return false
 	}
-	for _, c := range q.Output {
+	for i, c := range q.Output {
 		if _, plain := c.Expr.(*expr.Column); plain {
 			continue
 		}
-		if below || !small(c.Expr) || expr.VolatilityOf(c.Expr) == expr.Volatile {
+		if below || !small(c.Expr) && !(expr.HasSubquery(c.Expr) && shownOnce(i)) || expr.VolatilityOf(c.Expr) == expr.Volatile {
 			return false
 		}
 	}

@@ -178,8 +178,7 @@ func (w *Worker) Holds(cond expr.Expr) (bool, error) {
 	if cond == nil {
 		return true, nil
 	}
-	ok, _, err := expr.EvalBool(cond, &w.Env)
-	return ok, err
+	return expr.Holds(cond, &w.Env)
 }
 
 // Evaluate evaluates expressions over Env.Row into Values, and returns about what these take where they are encoded.

@@ -60,8 +60,7 @@ func (m *machine) passes(cond expr.Expr, row []datum.Datum) (bool, error) {
 		return true, nil
 	}
 	m.env.Row = row
-	ok, _, err := expr.EvalBool(cond, &m.env)
-	return ok, err
+	return expr.Holds(cond, &m.env)
 }
 
 func (m *machine) project(row []datum.Datum) ([]byte, error) {

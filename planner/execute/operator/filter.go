@@ -61,7 +61,7 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		r.env.Row = row
-		pass, _, err := expr.EvalBool(r.cond, r.env)
+		pass, err := expr.Holds(r.cond, r.env)
 		if err != nil {
 			return nil, false, err
 		}

@@ -194,7 +194,7 @@ func (r *Runtime) accepts(cond expr.Expr, row []datum.Datum) (bool, error) {
 	}
 	r.Env.Row = row
 	made := r.made()
-	ok, _, err := expr.EvalBool(cond, r.Env)
+	ok, err := expr.Holds(cond, r.Env)
 	r.forget(made)
 	return ok, err
 }

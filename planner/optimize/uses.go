@@ -1,0 +1,77 @@
+package optimize
+
+import (
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/planner/logical"
+)
+
+// use is how often a query reads a column of its FROM: in all, and in its select list.
+type use struct{ all, shown int }
+
+// shownOnce reports whether a column is one of a query that is joined with others, and is read by nothing but the select list, once at most.
+func (j *joining) shownOnce(column logical.ColumnID) bool {
+	if j.uses == nil {
+		j.countUses()
+	}
+	u, joined := j.uses[column]
+	return joined && u.all == u.shown && u.all <= 1
+}
+
+func (j *joining) countUses() {
+	j.uses = make(map[logical.ColumnID]use)
+	q := j.query
+	if _, joins := q.From.(*logical.Join); !joins || q.Grouped {
+		return
+	}
+	count := func(x expr.Expr, add use) {
+		if x == nil {
+			return
+		}
+		_ = expr.WalkWithin(j.planner.Folder.Interrupt, x, func(e expr.Expr) bool { // the next step fails
+			if c, ok := e.(*expr.Column); ok {
+				if u, joined := j.uses[c.Index]; joined {
+					j.uses[c.Index] = use{u.all + add.all, u.shown + add.shown}
+				}
+			}
+			return expr.HasColumns(e)
+		})
+	}
+	var visit func(r logical.Relation) // from left to right: nothing reads what comes later
+	visit = func(r logical.Relation) {
+		for _, x := range outerOf(r).Args {
+			count(x, use{all: 1})
+		}
+		base, query := logical.ColumnID(0), (*logical.Select)(nil)
+		switch r := r.(type) {
+		case *logical.Join:
+			visit(r.Left)
+			visit(r.Right)
+			count(r.On, use{all: 1})
+		case *logical.Subquery:
+			base, query = r.Base, r.Query
+		case *logical.Reference:
+			base, query = r.Base, r.With.Query
+		}
+		for i := 0; query != nil && i < len(query.Output); i++ {
+			j.uses[base+i] = use{}
+		}
+	}
+	visit(q.From)
+	q.Any(func(x expr.Expr) bool { count(x, use{all: 1}); return false })
+	for _, c := range q.Output {
+		count(c.Expr, use{shown: 1})
+	}
+}
+
+// asksTheSame reports whether no query in an expression is volatile.
+func (p *Planner) asksTheSame(x expr.Expr) bool {
+	same := true
+	expr.Walk(x, func(x expr.Expr) bool {
+		if s, ok := x.(*expr.Subquery); ok {
+			q := p.expressions[s.Number].Query
+			same = same && !volatileWithin(&logical.Subquery{Query: q}) && !q.Any(func(x expr.Expr) bool { return !p.asksTheSame(x) })
+		}
+		return same && expr.HasSubquery(x)
+	})
+	return same
+}
