@@ -18,6 +18,9 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 			return b.Expr(same, p)
 		}
 	}
+	if cast := inputCall(e); cast != nil {
+		return b.Expr(cast, p)
+	}
 	e, err := callForm(e)
 	if err != nil {
 		return nil, err
@@ -64,6 +67,24 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	return b.apply(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) {
 		return expr.NewFunction(e.Name, slices.DeleteFunc(x, outParameter)...)
 	})
+}
+
+// inputCall is the cast that a call of a type's input function is: uuid_in(x::cstring), int4in(x::cstring). It is nil for other calls.
+func inputCall(e *ast.Call) *ast.Cast {
+	if len(e.Args) != 1 || e.Schema != "" && e.Schema != "pg_catalog" || plainCall(e) != nil || e.Over != nil {
+		return nil
+	}
+	arg, casts := e.Args[0].(*ast.Cast)
+	name, reads := strings.CutSuffix(e.Name, "in")
+	if !casts || !reads || arg.Type.Name != "cstring" || len(arg.Type.Bounds) > 0 {
+		return nil
+	}
+	name = strings.TrimSuffix(name, "_")
+	if _, err := datum.ByName(name, nil); err != nil {
+		return nil
+	}
+	of := func(name string) ast.TypeName { return ast.TypeName{Pos: arg.Type.Pos, Schema: "pg_catalog", Name: name} }
+	return &ast.Cast{Pos: e.Pos, X: &ast.Cast{Pos: arg.Pos, X: arg.X, Type: of("text")}, Type: of(name)}
 }
 
 // outParameter tells the arguments that JDBC's {? = call f(?)} has for what f returns. PostgreSQL passes over them, too.

@@ -270,7 +270,8 @@ func generateSeries(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
 	for _, t := range []datum.Type{datum.Int4, datum.Int8, datum.Numeric, datum.Timestamp, datum.TimestampTZ} {
 		step := t
 		if t.IsDateTime() {
-			if len(args) != 3 {
+			has := func(a expr.Expr) bool { return a.Type().Is(t) }
+			if len(args) != 3 || t == datum.Timestamp && !slices.ContainsFunc(args, has) { // timestamptz is preferred
 				continue
 			}
 			step = datum.Interval
@@ -300,10 +301,6 @@ func seriesFits(args []expr.Expr, t, step datum.Type) bool {
 			to = step
 		}
 		if !expr.CanCoerce(a.Type(), to, expr.Implicit) {
-			return false
-		}
-		// date goes to timestamptz, as PostgreSQL prefers it.
-		if t.Is(datum.Timestamp) && a.Type().Is(datum.Date) {
 			return false
 		}
 	}

@@ -30,3 +30,5 @@ BEGIN;
 SELECT pg_sleep(0.01);
 SELECT timestamptz 'now' = now(), 'now'::text::timestamptz = now(), 'today'::date = current_date;
 COMMIT;
+SELECT uuid_in(md5('a')::cstring), int4in(' 12'::cstring), pg_catalog.boolin(('t' || 'rue')::cstring), jsonb_in('{"a":1}'::cstring);
+SELECT pg_typeof(generate_series('2020-01-01', '2020-01-01', '1 day'::interval));
