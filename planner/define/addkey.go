@@ -58,8 +58,14 @@ func (a *alterer) useIndex(con *ast.Constraint) error {
 		return pgerror.New(pgerror.UndefinedObject, "index %q does not exist", con.Index).At(con.Position())
 	}
 	x := &t.Indexes[i]
-	if err := constrainable(x); err != nil {
+	// The entries of all indexes are made anew where this statement gives the rows other keys.
+	if err := constrainable(x, slices.Contains(a.base.Unfinished(), x.OID)); err != nil {
 		return err.At(con.Position())
+	}
+	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
+		if used, _ := a.base.UniqueKey(r.Key.To); con.Deferrable && used != nil && used.OID == x.OID {
+			return pgerror.NotSupported("a deferrable constraint by index %q, which foreign key %q refers to,", x.Name, r.Key.Name).At(con.Position())
+		}
 	}
 	if con.Kind == ast.PrimaryKeyConstraint {
 		if a.keyed {
@@ -86,14 +92,14 @@ func (a *alterer) useIndex(con *ast.Constraint) error {
 }
 
 // constrainable refuses indexes that cannot keep a constraint.
-func constrainable(x *catalog.Index) *pgerror.Error {
+func constrainable(x *catalog.Index, unfinished bool) *pgerror.Error {
 	wrong := func(format string, args ...any) *pgerror.Error {
 		return pgerror.New(pgerror.WrongObjectType, format, args...).WithDetail("Cannot create a primary key or unique constraint using such an index.")
 	}
 	switch {
 	case x.Constraint:
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "index %q is already associated with a constraint", x.Name)
-	case x.Building:
+	case unfinished:
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "index %q is not valid", x.Name)
 	case !x.Unique:
 		return wrong("%q is not a unique index", x.Name)

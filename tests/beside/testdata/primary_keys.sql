@@ -214,3 +214,15 @@ UPDATE doubled SET a = a, note = 'same';
 INSERT INTO doubled VALUES (2) ON CONFLICT (b) DO UPDATE SET a = 7 RETURNING *;
 SELECT * FROM doubled WHERE b IN (2, 4, 6, 14) ORDER BY b;
 DROP TABLE doubled;
+-- One primary key takes the place of another.
+CREATE TABLE swapped (a int, b text NOT NULL, CONSTRAINT old_key PRIMARY KEY (a));
+INSERT INTO swapped VALUES (1, 'x'), (2, 'y');
+BEGIN;
+CREATE UNIQUE INDEX new_key ON swapped (b);
+ALTER TABLE swapped DROP CONSTRAINT old_key, ADD CONSTRAINT new_key PRIMARY KEY USING INDEX new_key;
+INSERT INTO swapped VALUES (1, 'z');
+COMMIT;
+INSERT INTO swapped VALUES (3, 'x');
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'swapped'::regclass;
+SELECT * FROM swapped ORDER BY b;
+DROP TABLE swapped;
