@@ -159,7 +159,7 @@ func (x *Executor) write(ctx context.Context, p object.PartitionID, t *catalog.T
 
 // unanswered is the error of something that may have taken effect.
 func unanswered(ctx context.Context, err error) error {
-	if notExecuted(err) || unavailable(err) {
+	if notExecuted(err) || restartable(err) || unavailable(err) { // locks are waited for before anything is proposed
 		return interrupted(ctx, err)
 	}
 	return unknownEffect(ctx, err)
