@@ -239,45 +239,18 @@ func (b *building) buildChanged(ctx context.Context, e *Execution, rows []seenRo
 	return nil
 }
 
-// buildNow looks at some rows in a transaction, as if they were new.
+// buildNow looks at some rows in a transaction.
 func (b *building) buildNow(ctx context.Context, e *Execution, rows []seenRow) error {
 	sub := b.begin(ctx, e)
 	defer sub.Close()
 	if e.tx == nil {
 		defer sub.tx.Rollback()
 	}
-	ids := make([]object.ID, len(rows))
-	for i := range rows {
-		ids[i] = rows[i].id
-	}
-	found, err := sub.find(ctx, b.table, b.columns, ids, 0)
-	if err != nil {
+	if err := b.giveEntries(ctx, sub, rows); err != nil {
 		return err
 	}
-	changes := make([]rowChange, 0, len(found))
-	for _, id := range ids {
-		if read := found[id]; read != nil {
-			row := make([]datum.Datum, len(b.table.Columns))
-			for i, column := range b.columns {
-				row[column] = read[len(b.table.PrimaryKey)+i]
-			}
-			changes = append(changes, rowChange{new: row})
-		}
-	}
-	for _, x := range b.indexes {
-		missing, taken, err := sub.withoutEntries(ctx, b.table, x, changes)
-		if taken != nil {
-			return errDuplicated(taken)
-		}
-		if err == nil {
-			err = sub.keepEntries(ctx, b.table, x, missing)
-		}
-		if err != nil {
-			return err
-		}
-	}
 	for _, k := range b.keys {
-		if err := sub.findParents(ctx, b.table, k, changes); err != nil {
+		if err := b.checkSeen(ctx, sub, k, rows); err != nil {
 			return err
 		}
 	}
@@ -285,6 +258,67 @@ func (b *building) buildNow(ctx context.Context, e *Execution, rows []seenRow) e
 		return nil
 	}
 	return b.commit(ctx, sub.tx)
+}
+
+// giveEntries gives rows, as they are now, the entries that they lack.
+func (b *building) giveEntries(ctx context.Context, e *Execution, rows []seenRow) error {
+	if len(b.indexes) == 0 {
+		return nil
+	}
+	ids := make([]object.ID, len(rows))
+	for i := range rows {
+		ids[i] = rows[i].id
+	}
+	found, err := e.find(ctx, b.table, b.columns, ids, 0)
+	if err != nil {
+		return err
+	}
+	changes := make([]rowChange, 0, len(found))
+	for _, id := range ids {
+		if read := found[id]; read != nil {
+			changes = append(changes, rowChange{new: widened(b.table, b.columns, read)})
+		}
+	}
+	for _, x := range b.indexes {
+		missing, taken, err := e.withoutEntries(ctx, b.table, x, changes)
+		if taken != nil {
+			return errDuplicated(taken)
+		}
+		if err == nil {
+			err = e.keepEntries(ctx, b.table, x, missing)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSeen checks the values that rows had in a foreign key: each has a parent, or no row has it any more. The rows themselves may have other
+// ids by now, and who changes nothing but that checks nothing.
+func (b *building) checkSeen(ctx context.Context, e *Execution, k *catalog.ForeignKey, rows []seenRow) error {
+	changes := make([]rowChange, len(rows))
+	for i := range rows {
+		changes[i].new = rows[i].values
+	}
+	err := e.findParents(ctx, b.table, k, changes)
+	if !withoutParent(err) {
+		return err
+	}
+	searched := make(map[string]bool)
+	for i := range rows {
+		values, whole := valuesOf(rows[i].values, k.Columns)
+		switch key := string(datum.AppendTuple(nil, values)); {
+		case !whole:
+			err = e.matchFull(b.table, k, rows[i].values)
+		case !searched[key]:
+			searched[key], err = true, e.refuseOrphans(ctx, b.table, k, values, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // withoutEntries are the rows that have no entry in an index yet. taken is the error where another row has it.

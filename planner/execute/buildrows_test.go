@@ -152,6 +152,58 @@ func TestBuildBesideDeferredCheck(t *testing.T) {
 	})
 }
 
+// TestValidationBesideNewKey has a row without a parent get another primary key while its foreign key is checked.
+func TestValidationBesideNewKey(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "CREATE TABLE child (id int PRIMARY KEY, parent int)")
+		b.must(nil, "INSERT INTO child VALUES (1, 1), (2, 999)")
+		b.must(nil, "ALTER TABLE child ADD CONSTRAINT unchecked FOREIGN KEY (parent) REFERENCES a NOT VALID")
+		for _, sql := range []string{"ALTER TABLE child ADD FOREIGN KEY (parent) REFERENCES a", "ALTER TABLE child VALIDATE CONSTRAINT unchecked"} {
+			var scanned, changed atomic.Bool
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "snapshot" {
+					scanned.Store(true)
+				} else if step == "read" && scanned.Load() && changed.CompareAndSwap(false, true) {
+					b.must(nil, "UPDATE child SET id = id + 10 WHERE parent = 999")
+				}
+				return nil
+			})
+			_, _, err := b.in(nil, sql)
+			b.w.SetHook(nil)
+			if failed := pgerror.As(err); !changed.Load() || failed == nil || failed.Code != pgerror.ForeignKeyViolation {
+				t.Errorf("%s: %v, changed: %v", sql, err, changed.Load())
+			}
+		}
+	})
+}
+
+// TestDeferredBehindSavepoint guards that a transaction leaves the entries of rows alone which a savepoint has taken from it: others
+// may change these.
+func TestDeferredBehindSavepoint(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "DELETE FROM a")
+		b.must(nil, "INSERT INTO a VALUES (1, 1), (2, 2), (3, 3)")
+		b.must(nil, uniqueKinds[1])
+		for reads := range int32(6) {
+			tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+			b.must(tx, "UPDATE a SET n = n + 10 WHERE id = 3")
+			_ = tx.Savepoint("s")
+			b.must(tx, "UPDATE a SET n = 0 WHERE id = 1")
+			_ = tx.RollbackTo("s")
+			var seen atomic.Int32
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "read" && seen.Add(1) == reads+1 {
+					b.must(nil, "UPDATE a SET n = 3 - n WHERE id IN (1, 2)")
+				}
+				return nil
+			})
+			b.commit(tx)
+			b.w.SetHook(nil)
+			b.agrees(t, "beside a swap")
+		}
+	})
+}
+
 // TestBuildBesideTransaction has a transaction take a row away that has no entry yet, and end only when the building would have
 // written that: no entry is left without its row, and the transaction does not fail.
 func TestBuildBesideTransaction(t *testing.T) {

@@ -27,6 +27,12 @@ type constraints struct {
 // that the constraints are about.
 type rowChange struct{ old, new []datum.Datum }
 
+// keeps reports whether the row has had before the values that it has in some columns now.
+func (c rowChange) keeps(columns []int, values []datum.Datum) bool {
+	before, had := valuesOf(c.old, columns)
+	return had && slices.EqualFunc(before, values, datum.Equal)
+}
+
 // constrained reports whether a plan writes a table in a way that concerns such constraints.
 func (e *Execution) constrained() bool {
 	root := e.plan.Root
@@ -230,12 +236,11 @@ func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalo
 		switch values, ok := valuesOf(change.new, k.Columns); {
 		case !ok:
 			err = e.matchFull(t, k, change.new)
+		case change.keeps(k.Columns, values):
 		case defers:
 			err = e.deferKey(ctx, t, k, values, false)
 		default:
-			if err = e.findParents(ctx, t, k, rows.changes[i:i+1]); withoutParent(err) {
-				err = e.refuseOrphans(ctx, t, k, values, false)
-			}
+			err = e.refuseOrphans(ctx, t, k, values, false)
 		}
 		if err != nil {
 			return err

@@ -17,12 +17,19 @@ import (
 // A deferred constraint is checked when the transaction is committed. Until then the transaction keeps what was touched: of
 // a foreign key the keys that were referred to, or were lost; of a unique constraint the rows. What is checked is the state at
 // the end: a key is in order if it has a parent, or if no row refers to it; a row, if it has its entry. So what a savepoint has taken back
-// need not be forgotten.
+// need not be forgotten. What was checked behind a savepoint is kept: that may take back what has put it in order.
 
 // deferredConstraint is a constraint with what is to be checked of it.
 type deferredConstraint struct {
 	table object.OID
 	keys  map[deferredKey]struct{}
+}
+
+// checkedConstraint is one that was found in order behind so many savepoints.
+type checkedConstraint struct {
+	*deferredConstraint
+	id         object.OID
+	savepoints int
 }
 
 // deferredKey is a key of a foreign key, or a row of a unique constraint.
@@ -140,12 +147,44 @@ func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog
 		if err != nil {
 			return table, err
 		}
-		for key := range d.keys {
-			t.deferredBytes -= key.size()
-		}
 		delete(t.deferred, id)
+		t.checked = append(t.checked, checkedConstraint{d, id, t.print.Savepoints()})
+		t.releaseChecked(t.print.Savepoints())
 	}
 	return nil, nil
+}
+
+// releaseChecked notes that so many savepoints are left. Without any, what was checked is done with.
+func (t *Transaction) releaseChecked(savepoints int) {
+	if savepoints > 0 {
+		for i := len(t.checked) - 1; i >= 0 && t.checked[i].savepoints > savepoints; i-- {
+			t.checked[i].savepoints = savepoints
+		}
+		return
+	}
+	for _, c := range t.checked {
+		for key := range c.keys {
+			t.deferredBytes -= key.size()
+		}
+	}
+	t.checked = nil
+}
+
+// deferAgain has what was checked behind the newest of so many savepoints be checked once more.
+func (t *Transaction) deferAgain(savepoints int) {
+	for n := len(t.checked); n > 0 && t.checked[n-1].savepoints >= savepoints; n-- {
+		c := t.checked[n-1]
+		t.checked = t.checked[:n-1]
+		if later := t.deferred[c.id]; later != nil {
+			for key := range later.keys {
+				if _, twice := c.keys[key]; twice {
+					t.deferredBytes -= key.size()
+				}
+				c.keys[key] = struct{}{}
+			}
+		}
+		t.deferred[c.id] = c.deferredConstraint
+	}
 }
 
 // constraint finds a deferred constraint by its number; neither x nor k where it is gone.
@@ -228,8 +267,12 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	return nil
 }
 
-// refuseOrphans fails if rows refer to a key that no parent has; lost says that one had it.
+// refuseOrphans fails if rows refer to a key that no parent has; lost says that one had it. The parent is looked for first: that is
+// cheap, and rows that went with it are gone then.
 func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, values []datum.Datum, lost bool) error {
+	if err := e.findParent(ctx, child, k, values); !withoutParent(err) {
+		return err
+	}
 	parent := e.catalog().TableByOID(k.Parent)
 	err := e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values})
 	if withoutParent(err) && !lost {

@@ -88,11 +88,14 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		if err := look(ctx, len(rows)); err != nil {
 			return err
 		}
-		if k.row.Table() == table.ID { // else the table was written anew since, with all its entries
-			old[k.entry], rows[k.row] = true, true
+		// What a savepoint has taken back is not locked any more. A table that was written anew has all its entries.
+		if _, own := t.print.Own(k.row); !own || k.row.Table() != table.ID {
+			continue
+		}
+		if rows[k.row] = true; k.entry != "" && k.entry.Table() == n.of.ID {
+			old[k.entry] = true
 		}
 	}
-	delete(old, "")
 	stale, err := sorted(ctx, maps.Keys(old), cmp.Compare[object.ID])
 	if err != nil {
 		return err
@@ -131,7 +134,8 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	return nil
 }
 
-// dropStale deletes those of some entries that their rows do not have any more.
+// dropStale deletes those of some entries that their rows do not have any more, of the rows that the transaction has written: others
+// see to theirs.
 func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) error {
 	there, err := e.owners(ctx, n, ids)
 	if err != nil {
@@ -139,8 +143,12 @@ func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) 
 	}
 	of := make(map[object.ID]object.ID, len(there)) // rows, by entry
 	for id, read := range there {
-		if of[id], err = n.rowOf(read); err != nil {
+		row, err := n.rowOf(read)
+		if err != nil {
 			return err
+		}
+		if _, own := e.tx.print.Own(row); own {
+			of[id] = row
 		}
 	}
 	rows, err := e.find(ctx, n.table, n.index.Reads, slices.Collect(maps.Values(of)), 0)

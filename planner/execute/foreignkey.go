@@ -83,7 +83,7 @@ func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalo
 				return err
 			}
 		}
-		if before, had := valuesOf(c.old, k.Columns); !ok || had && slices.EqualFunc(before, values, datum.Equal) {
+		if !ok || c.keeps(k.Columns, values) {
 			continue
 		}
 		if ids[i], ok, err = p.id(values); err != nil {
@@ -104,6 +104,15 @@ func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalo
 		}
 	}
 	return nil
+}
+
+// findParent is findParents for the values of a foreign key, in its order.
+func (e *Execution) findParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) error {
+	row := make([]datum.Datum, slices.Max(k.Columns)+1)
+	for i, c := range k.Columns {
+		row[c] = values[i]
+	}
+	return e.findParents(ctx, t, k, []rowChange{{new: row}})
 }
 
 // matchFull refuses a row of which a foreign key with MATCH FULL has some values and not all. It does so at once, also
@@ -399,12 +408,7 @@ func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, 
 		return err
 	}
 	if action == catalog.NoAction {
-		row := make([]datum.Datum, len(r.Table.Columns))
-		for i, c := range r.Key.Columns {
-			row[c] = lost.old[i]
-		}
-		err := e.findParents(ctx, r.Table, r.Key, []rowChange{{new: row}})
-		if !withoutParent(err) {
+		if err := e.findParent(ctx, r.Table, r.Key, lost.old); !withoutParent(err) {
 			return err
 		}
 	}

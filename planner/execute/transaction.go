@@ -73,7 +73,8 @@ type Transaction struct {
 	installed map[object.TableID]object.SchemaVersion
 
 	deferred      map[object.OID]*deferredConstraint // what COMMIT has to check
-	deferredBytes int64
+	checked       []checkedConstraint                // behind savepoints, in that order
+	deferredBytes int64                              // of both
 	deferredBy    *Settings // of the first statement that has deferred something
 	modes         constraintModes
 	savedModes    []constraintModes // for each savepoint
@@ -138,7 +139,7 @@ func (t *Transaction) end() {
 		t.heirs, t.heirBytes = nil, 0
 	}
 	t.print, t.touches = footprint.New(t.opts.MaxBytes), nil
-	t.deferred, t.deferredBytes = nil, 0
+	t.deferred, t.checked, t.deferredBytes = nil, nil, 0
 	t.loads.close()
 	t.held.Release()
 	t.events.Memory.Release()
@@ -184,6 +185,7 @@ func (t *Transaction) RollbackTo(name string) error {
 	}
 	t.unlockSince(t.print.Savepoints())
 	t.loads.rollbackTo(t.print.Savepoints())
+	t.deferAgain(t.print.Savepoints())
 	t.savedModes = t.savedModes[:t.print.Savepoints()]
 	t.modes = t.savedModes[len(t.savedModes)-1]
 	t.backToMark()
@@ -200,6 +202,7 @@ func (t *Transaction) Release(name string) error {
 	t.locks.savepoints = t.locks.savepoints[:t.print.Savepoints()]
 	t.marks = t.marks[:t.print.Savepoints()]
 	t.loads.release(t.print.Savepoints())
+	t.releaseChecked(t.print.Savepoints())
 	t.savedModes = t.savedModes[:t.print.Savepoints()]
 	t.events.Release(t.print.Savepoints())
 	return nil
