@@ -3,6 +3,7 @@ package pgcatalog
 import (
 	"encoding/hex"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,9 +44,23 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 
 func nodeTree(encoded []byte, given string) string {
 	if _, err := strconv.ParseFloat(given, 64); err == nil {
-		return given // a number as it was written: the column's type has rounded the expression
+		return numberShown(given) // as it was written: the column's type has rounded the expression
 	}
 	return "{" + hex.EncodeToString(encoded)
+}
+
+// numberShown is a number in a definition. A negative one is quoted, and has the type of its digits.
+func numberShown(number string) string {
+	n, err := strconv.ParseInt(number, 10, 64)
+	switch {
+	case number[0] != '-':
+		return number
+	case err != nil:
+		return "'" + number + "'::numeric"
+	case n < math.MinInt32:
+		return "'" + number + "'::bigint"
+	}
+	return "'" + number + "'::integer"
 }
 
 // definition is the text of a pg_node_tree.

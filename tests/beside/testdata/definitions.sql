@@ -176,3 +176,6 @@ BEGIN;
 DROP TABLE together, s1, priv, priv2, made, schema_migrations;
 COMMIT;
 SELECT * FROM together;
+CREATE TABLE below_zero (a int DEFAULT -1, b bigint DEFAULT -5000000000, c numeric(5,2) DEFAULT -1.5, d float DEFAULT -2, e smallint DEFAULT 3);
+SELECT column_name, column_default FROM information_schema.columns WHERE table_name = 'below_zero' ORDER BY 1;
+DROP TABLE below_zero;
