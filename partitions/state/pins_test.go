@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
 // TestPinnedBesideApply holds that a state which is pinned while an entry is carried out lists what the entry has left: its
@@ -43,5 +44,37 @@ func TestPinnedBesideApply(t *testing.T) {
 		known(fmt.Sprintf("behind the batch of %T", c.body), c.want)
 		f.m.Committed(f.index)
 		known(fmt.Sprintf("behind %T", c.body), c.want)
+	}
+}
+
+// TestPinnedTransactions holds that a pinned state lists the transactions that are stored in it, few from memory and many from the store.
+func TestPinnedTransactions(t *testing.T) {
+	f := newPair(t)
+	agree := func(count int) {
+		t.Helper()
+		p := must(f.m.Pin())
+		defer p.Close()
+		var want []command.PinnedTransaction
+		if err := stored.ReadTransactions(f.space, func(s *stored.Transaction) error {
+			want = append(want, command.PinnedTransaction{ID: s.ID, State: s.State, Participants: s.Participants})
+			return nil
+		}); err != nil || len(want) != count {
+			t.Fatalf("%d are stored, should be %d: %v", len(want), count, err)
+		}
+		f.expect("transactions", fmt.Sprint(must(p.Transactions())), fmt.Sprint(want))
+	}
+	const most = maxListed + 3
+	tx := func(n int) object.TransactionID {
+		return object.TransactionID{Node: "a", Incarnation: 1, Sequence: uint64(n)}
+	} // of who forgets them
+	for n := 1; n <= most; n++ {
+		f.do(prep(tx(n), two, increment(directoryTable, 1, 10)))
+		agree(n)
+		f.do(commits(tx(n)))
+		agree(n)
+	}
+	for n := 1; n <= most; n++ {
+		f.do(&command.Conclude{Forget: []object.TransactionID{tx(n)}})
+		agree(most - n)
 	}
 }

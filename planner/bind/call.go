@@ -83,7 +83,9 @@ func inputCall(e *ast.Call) *ast.Cast {
 	if _, err := datum.ByName(name, nil); err != nil {
 		return nil
 	}
-	of := func(name string) ast.TypeName { return ast.TypeName{Pos: arg.Type.Pos, Schema: "pg_catalog", Name: name} }
+	of := func(name string) ast.TypeName {
+		return ast.TypeName{Pos: arg.Type.Pos, Schema: "pg_catalog", Name: name}
+	}
 	return &ast.Cast{Pos: e.Pos, X: &ast.Cast{Pos: arg.Pos, X: arg.X, Type: of("text")}, Type: of(name)}
 }
 

@@ -75,7 +75,7 @@ type Transaction struct {
 	deferred      map[object.OID]*deferredConstraint // what COMMIT has to check
 	checked       []checkedConstraint                // behind savepoints, in that order
 	deferredBytes int64                              // of both
-	deferredBy    *Settings // of the first statement that has deferred something
+	deferredBy    *Settings                          // of the first statement that has deferred something
 	modes         constraintModes
 	savedModes    []constraintModes // for each savepoint
 

@@ -529,3 +529,22 @@ func TestStepsAreTakenBack(t *testing.T) {
 		}
 	}
 }
+
+// TestRangeAtHomeNeedsNoSnapshot guards that a transaction's write of rows with one home pins nothing.
+func TestRangeAtHomeNeedsNoSnapshot(t *testing.T) {
+	b := newBank(t, placements[0])
+	b.must(nil, "CREATE TABLE line (o int, n int, v int, PRIMARY KEY (o, n)) WITH (placement = 'column', 'placement.columns' = 'o')")
+	b.must(nil, "INSERT INTO line VALUES (1, 1, 0), (1, 2, 0), (2, 1, 0)")
+	b.w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" {
+			t.Error("it takes a snapshot")
+		}
+		return nil
+	})
+	tx := b.x.Begin(execute.TransactionOptions{})
+	b.must(tx, "INSERT INTO line VALUES (1, 3, 5)")
+	b.must(tx, "UPDATE line SET v = v + 1 WHERE o = 1")
+	b.commit(tx)
+	b.w.SetHook(nil)
+	b.want(nil, "SELECT v FROM line ORDER BY o, n", "1 1 6 0")
+}
