@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // definitionsIn are the sequences and types of a schema, ascending by number.
@@ -205,7 +206,7 @@ func storedInDomain(d *catalog.Domain) [][]byte {
 }
 
 // alterTables takes their parts from the tables that stay.
-func (d *drop) alterTables(list []dependent) (changes []catalog.Change, err error) {
+func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err error) {
 	var alterers []*alterer
 	for _, x := range list {
 		if x.partOf == nil {
@@ -220,6 +221,7 @@ func (d *drop) alterTables(list []dependent) (changes []catalog.Change, err erro
 			return nil, err
 		}
 	}
+	early := map[object.TableID]bool{} // views go before the columns that they read
 	for _, a := range alterers {
 		if err := a.finish(d.Context); err != nil {
 			return nil, err
@@ -227,7 +229,13 @@ func (d *drop) alterTables(list []dependent) (changes []catalog.Change, err erro
 		if len(a.plan.Altered) > 0 { // they may be among the others
 			return nil, pgerror.NotSupported("dropping what a column is made of that a foreign key refers to, with CASCADE")
 		}
-		changes = append(changes, a.plan.Spec)
+		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })
+		for _, v := range views {
+			early[v.ID] = true
+		}
+		a.plan.Drop.Tables, a.plan.Notices = views, nil
+		changes = append(changes, a.plan)
 	}
+	d.spec.Tables = slices.DeleteFunc(d.spec.Tables, func(t catalog.TableRef) bool { return early[t.ID] })
 	return changes, nil
 }

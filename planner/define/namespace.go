@@ -235,7 +235,7 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 	}
 	altered, err := d.alterTables(list)
-	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Altered: altered, Notices: append(d.notices, cascades(lines)...)}}, err
+	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(lines)...)}}, err
 }
 
 // cascades says what is dropped with what was named.

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/internal/session"
@@ -336,26 +338,40 @@ func (d *drop) listView(v *catalog.Table, on string, listed []dependent) []depen
 	return d.viewsOf(v, append(listed, dependent{table: v, name: d.described(v), on: on}))
 }
 
-// viewsOfTypes lists the views that name types which are dropped, alone or with their schemas.
+// viewsOfTypes lists the views of this database that have types which are dropped, alone or with their schemas.
 func (d *drop) viewsOfTypes(listed []dependent) []dependent {
 	snap := d.Config.Catalog
+	citext := snap.Type(datum.CIText)
 	named := func(x *catalog.Definition) bool {
+		if x != nil && citext != nil && x.OID == citext.OID { // it goes with its extension
+			x = snap.Extension(x.Name)
+		}
 		return x != nil && (slices.Contains(d.spec.Definitions, x.Ref()) || slices.ContainsFunc(d.spec.Schemas, func(s catalog.SchemaRef) bool { return s.ID == x.Schema }))
 	}
-	goes := func(u catalog.NameUse) bool {
-		return named(snap.Definitions[u.Type]) ||
-			slices.ContainsFunc(catalog.ChainOf(u.Type, snap.Definitions), func(x *catalog.Definition) bool { return named(snap.Type(x.Domain.Below())) })
+	goes := func(x *catalog.Definition) bool {
+		return named(x) ||
+			x != nil && slices.ContainsFunc(catalog.ChainOf(x.OID, snap.Definitions), func(x *catalog.Definition) bool { return named(snap.Type(x.Domain.Below())) })
 	}
-	var views []*catalog.Table
+	needed := make(map[*catalog.Table]*catalog.Definition)
 	for _, v := range snap.Tables {
-		if v.View != nil && slices.ContainsFunc(v.View.Uses, goes) {
-			views = append(views, v)
+		if v.View == nil || snap.SchemaByID(v.Schema) == nil {
+			continue
+		}
+		var types []*catalog.Definition
+		for _, u := range v.View.Uses {
+			if types = append(types, snap.Definitions[u.Type]); citext != nil && u.Type == citext.OID {
+				types = append(types, citext)
+			}
+		}
+		for _, c := range v.Columns {
+			types = append(types, snap.Type(c.Type))
+		}
+		if i := slices.IndexFunc(types, goes); i >= 0 {
+			needed[v] = types[i]
 		}
 	}
-	slices.SortFunc(views, func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) })
-	for _, v := range views {
-		u := v.View.Uses[slices.IndexFunc(v.View.Uses, goes)]
-		listed = d.listView(v, d.describedDefinition(snap.Definitions[u.Type]), listed)
+	for _, v := range slices.SortedFunc(maps.Keys(needed), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
+		listed = d.listView(v, d.describedDefinition(needed[v]), listed)
 	}
 	return listed
 }

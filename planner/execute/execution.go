@@ -143,7 +143,7 @@ func (e *Execution) prepare() {
 func changesMore(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.Drop:
-		return len(r.Altered)+len(r.Settings) > 0
+		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:
 		return r.Relabelled != nil || r.CreatesDatabase() || len(r.Altered)+len(r.Settings) > 0
 	case *plan.AlterTable:

@@ -97,6 +97,11 @@ func (e *Execution) drop(ctx context.Context, d *plan.Drop) error {
 	if err := e.alterAll(ctx, d.Altered); err != nil {
 		return err
 	}
+	for _, a := range d.Reduced {
+		if err := e.alterTable(ctx, a); err != nil {
+			return err
+		}
+	}
 	if err := e.changeSettings(ctx, d.Settings); err != nil {
 		return err
 	}

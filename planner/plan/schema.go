@@ -25,6 +25,8 @@ type Drop struct {
 	Spec catalog.Drop
 	// Altered are tables that change with it, before: their policies lose roles.
 	Altered []catalog.Change
+	// Reduced are tables that lose columns or other parts, before. One that loses its key is written anew.
+	Reduced []*AlterTable
 	// Settings are those of a database, which go with it.
 	Settings []catalog.SettingChange
 	// Notices are told to the client when it is done: what goes with what was named, and what IF
