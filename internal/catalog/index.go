@@ -313,19 +313,25 @@ func (t *Table) NamedKey() (constraint string, columns []int) {
 // a unique index, or nil for the primary key. One that is being built, is partial, or may be broken until COMMIT does
 // not count.
 func (t *Table) UniqueKey(columns []int) (x *Index, ok bool) {
-	same := func(key []int) bool {
-		return len(key) == len(columns) && !slices.ContainsFunc(key, func(c int) bool { return !slices.Contains(columns, c) })
-	}
-	if same(t.PrimaryKey) {
+	if sameColumns(t.PrimaryKey, columns) {
 		return nil, true
 	}
+	x = t.UniqueIndex(columns)
+	return x, x != nil
+}
+
+// UniqueIndex is UniqueKey of the indexes alone; nil: there is none.
+func (t *Table) UniqueIndex(columns []int) *Index {
 	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		if x.Unique && !x.Building && !x.Deferrable && x.Where == nil && same(x.Columns()) {
-			return x, true
+		if x := &t.Indexes[i]; x.Unique && !x.Building && !x.Deferrable && x.Where == nil && sameColumns(x.Columns(), columns) {
+			return x
 		}
 	}
-	return nil, false
+	return nil
+}
+
+func sameColumns(key, columns []int) bool {
+	return len(key) == len(columns) && !slices.ContainsFunc(key, func(c int) bool { return !slices.Contains(columns, c) })
 }
 
 // DeferrableKey is a deferrable constraint that says that no two rows have the same values in some columns, where nothing
@@ -336,8 +342,7 @@ func (t *Table) DeferrableKey(columns []int) *Index {
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
-		key := x.Columns()
-		if x.Deferrable && len(key) == len(columns) && !slices.ContainsFunc(key, func(c int) bool { return !slices.Contains(columns, c) }) {
+		if x.Deferrable && sameColumns(x.Columns(), columns) {
 			return x
 		}
 	}

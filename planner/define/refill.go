@@ -79,7 +79,7 @@ func (a *alterer) reinsert() {
 func (a *alterer) dropKey(cascade bool) error {
 	if err := a.freeOfReferrers(func(k *catalog.ForeignKey) bool {
 		x, ok := a.base.UniqueKey(k.To)
-		return ok && x == nil
+		return ok && x == nil && a.base.UniqueIndex(k.To) == nil
 	}, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Shown(a.base), "index "+a.base.KeyName); err != nil {
 		return err
 	}

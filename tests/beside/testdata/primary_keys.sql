@@ -226,3 +226,14 @@ INSERT INTO swapped VALUES (3, 'x');
 SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'swapped'::regclass;
 SELECT * FROM swapped ORDER BY b;
 DROP TABLE swapped;
+-- A foreign key does not need a primary key where a unique constraint says the same.
+CREATE TABLE twice_unique (id int PRIMARY KEY, a int UNIQUE);
+CREATE TABLE twice_user (a int REFERENCES twice_unique (a));
+INSERT INTO twice_unique VALUES (1, 1);
+ALTER TABLE twice_unique DROP CONSTRAINT twice_unique_pkey;
+ALTER TABLE twice_unique ADD PRIMARY KEY (a);
+INSERT INTO twice_user VALUES (1);
+ALTER TABLE twice_unique DROP CONSTRAINT twice_unique_pkey;
+INSERT INTO twice_user VALUES (2);
+DELETE FROM twice_unique;
+DROP TABLE twice_user, twice_unique;
