@@ -274,11 +274,7 @@ func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *
 		return err
 	}
 	parent := e.catalog().TableByOID(k.Parent)
-	err := e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values})
-	if withoutParent(err) && !lost {
-		return e.errNoParent(child, k, parent, values)
-	}
-	return err
+	return e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values, never: !lost})
 }
 
 func withoutParent(err error) bool {

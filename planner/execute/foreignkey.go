@@ -167,6 +167,7 @@ func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 // lostKey is a key that foreign keys may refer to and that a row has no more.
 type lostKey struct {
 	old, new []datum.Datum // new is nil where the row is gone
+	never    bool          // no parent is known to have had it: old has the types of the referring columns
 }
 
 // followParents does what foreign keys say of rows whose parents are gone, or have other keys now: the actions that
@@ -300,6 +301,9 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	for i, c := range columns {
 		var err error
 		value := expr.NewParam(i, parent.Columns[r.Key.To[i]].Type)
+		if lost.never {
+			value = expr.NewParam(i, child.Columns[c].Type)
+		}
 		if terms[i], err = expr.NewOperator("=", expr.NewColumn(c, child.Columns[c].Type, child.Columns[c].Name), value); err != nil {
 			return err
 		}
@@ -411,6 +415,9 @@ func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, 
 		if err := e.findParent(ctx, r.Table, r.Key, lost.old); !withoutParent(err) {
 			return err
 		}
+	}
+	if lost.never {
+		return e.errNoParent(r.Table, r.Key, parent, lost.old)
 	}
 	failed := e.errForeignKey(r.Table, r.Key,
 		"update or delete on table %q violates foreign key constraint %q on table %q", parent.Name, r.Key.Name, r.Table.Name)

@@ -47,3 +47,18 @@ UPDATE held SET holder = 2, v = 1;
 COMMIT;
 ALTER TABLE held VALIDATE CONSTRAINT held_holder_fkey;
 DROP TABLE seat, held, holder;
+
+-- Referring columns may have another type than the key.
+CREATE TABLE holder (id numeric PRIMARY KEY);
+CREATE TABLE held (holder int);
+INSERT INTO held VALUES (5);
+ALTER TABLE held ADD FOREIGN KEY (holder) REFERENCES holder DEFERRABLE INITIALLY DEFERRED;
+INSERT INTO holder VALUES (5.0);
+ALTER TABLE held ADD FOREIGN KEY (holder) REFERENCES holder DEFERRABLE INITIALLY DEFERRED;
+BEGIN;
+INSERT INTO held VALUES (6);
+COMMIT;
+BEGIN;
+DELETE FROM holder;
+COMMIT;
+DROP TABLE held, holder;
