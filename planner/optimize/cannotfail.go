@@ -49,21 +49,48 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 	return ok
 }
 
-// guardsFirst orders the terms of a condition so that those which cannot fail come before those which can. SQL promises no order, but
+// guardsFirst orders the terms of a condition: those that cannot fail, then the others by what they cost. SQL promises no order, but
 // PostgreSQL takes the cheap ones first, and applications rely on it: value::numeric = 5 AND field = 2.
 func (p *Planner) guardsFirst(terms []expr.Expr) []expr.Expr {
 	if len(terms) < 2 {
 		return terms
 	}
-	var guards, others []expr.Expr
+	byCost := make([][]expr.Expr, mostCalls+1)
 	for _, x := range terms {
-		if p.alive() == nil && !expr.HasSubquery(x) && p.cannotFail(x, nil) {
-			guards = append(guards, x)
-		} else {
-			others = append(others, x)
+		cost := mostCalls
+		switch {
+		case p.alive() != nil || expr.HasSubquery(x):
+		case p.cannotFail(x, nil):
+			cost = 0
+		default:
+			cost = calls(x)
 		}
+		byCost[cost] = append(byCost[cost], x)
 	}
-	return append(guards, others...)
+	return slices.Concat(byCost...)
+}
+
+// mostCalls is the cost from which on terms stay in their order.
+const mostCalls = 16
+
+// calls counts the functions that PostgreSQL calls for an expression, up to mostCalls. A cast by way of text takes two.
+func calls(x expr.Expr) (n int) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		switch x := x.(type) {
+		case *expr.Call, *expr.In, *expr.AnyAll, *expr.IsDistinct, *expr.NullIf:
+			n++
+		case *expr.Between:
+			n += 2
+		case *expr.Cast:
+			if from, to := x.Arg.Type().IsString(), x.Typ.IsString(); from != to {
+				n += 2
+			} else if !from && x.Context != expr.Implicit {
+				n++
+			}
+		}
+		return n < mostCalls && expr.HasColumns(x)
+	})
+	return min(n, mostCalls)
 }
 
 // isTotal reports whether a call has a value for all arguments. same tells which of them are the same for all rows.

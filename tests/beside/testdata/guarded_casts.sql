@@ -14,6 +14,8 @@ SELECT * FROM (SELECT * FROM custom ORDER BY id LIMIT 9) x WHERE value::numeric 
 SELECT id FROM ticket t WHERE EXISTS (SELECT FROM custom c WHERE c.value::int = 7 AND c.ticket = t.id AND c.field = 2);
 SELECT id, (SELECT count(*) FROM custom c WHERE c.value::int = 7 AND c.ticket = t.id AND c.field = 2) FROM ticket t ORDER BY id;
 SELECT id FROM custom WHERE 10 / (field - 1) > 5 AND field <> 1 ORDER BY id;
+SELECT t.id FROM ticket t JOIN custom c ON c.ticket = t.id AND c.value::int > 0 WHERE abs(c.field) > 1 ORDER BY 1;
+SELECT id FROM (SELECT * FROM custom WHERE value::int > 0) x WHERE substr(value, 1, 1) = '5';
 UPDATE custom SET value = '6' WHERE value::int = 5 AND field = 2;
 DELETE FROM custom WHERE value::int = 7 AND field = 2;
 SELECT * FROM custom WHERE value::numeric = 5 AND field = 1;
