@@ -99,12 +99,8 @@ func (m *modification) bind(where ast.Expr, returning []ast.SelectItem) (err err
 			return err
 		}
 	}
-	if of := m.target.where; of != nil && m.where != nil {
-		if m.where, err = expr.NewAnd(of, m.where); err != nil {
-			return err
-		}
-	} else if of != nil {
-		m.where = of
+	if m.where, err = m.target.within(m.where); err != nil {
+		return err
 	}
 	m.columns, m.project, err = m.binder.returning(returning, m.scope)
 	return err

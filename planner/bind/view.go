@@ -58,6 +58,7 @@ func (b *Binder) viewQuery(t *catalog.Table) (q query, err error) {
 	if q, err = b.query(s, nil, nil); err != nil {
 		return q, Unplaced(err)
 	}
+	q.meaning.Barrier = q.meaning.Barrier || t.View.Barrier
 	return q, b.sameColumns(t, &q)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 )
 
 // written is a table whose rows a statement writes. It may have named a view for it: one whose rows are
@@ -22,6 +23,7 @@ type written struct {
 	// relation is the row as the statement knows it, where the condition of the views.
 	relation *relation
 	where    expr.Expr
+	barrier  bool // one of the views has security_barrier
 	// conditions are those of single views, and checks what CHECK OPTION demands of the new row, which
 	// begins at 0.
 	conditions, checks []command.RowCheck
@@ -164,13 +166,11 @@ func (w *written) condition(s *ast.Select) error {
 			return err
 		}
 		w.conditions = append(w.conditions, command.RowCheck{View: v.Name, Cond: own})
-		if w.where != nil {
-			if x, err = expr.NewAnd(w.where, x); err != nil {
-				return err
-			}
+		if w.where, err = w.within(x); err != nil {
+			return err
 		}
-		w.where = x
 	}
+	w.barrier = w.barrier || v.View.Barrier
 	for i, c := range w.conditions {
 		own := s.Where != nil && i == len(w.conditions)-1
 		if v.View.Check == catalog.NoCheck || v.View.Check == catalog.LocalCheck && !own || slices.Contains(w.checks, c) {
@@ -189,6 +189,23 @@ func (w *written) condition(s *ast.Select) error {
 		w.checks = append(w.checks, c)
 	}
 	return nil
+}
+
+// within is a condition on the rows that the views show. cond may be nil.
+func (w *written) within(cond expr.Expr) (expr.Expr, error) {
+	switch {
+	case w.where == nil:
+		return cond, nil
+	case cond == nil:
+		return w.where, nil
+	case !w.barrier:
+		return expr.NewAnd(w.where, cond)
+	}
+	w.binder.repeats(w.where)
+	if err := w.binder.growBy(expr.Size(w.where) * nodeBytes); err != nil { // it doubles from view to view
+		return nil, err
+	}
+	return optimize.BehindBarrier(w.where, cond)
 }
 
 // readsSystemColumn reports whether a condition on a row of a table, which begins at 0, reads more than the table's own columns.

@@ -29,6 +29,8 @@ type Select struct {
 	On       []expr.Expr
 	Order    []SortKey
 	Limit    *plan.Limit // without its input; nil: none
+	// Barrier says that it is a view with security_barrier: nothing that could tell of a row is computed of those that it leaves out.
+	Barrier bool
 }
 
 // Column is a column of a query's result.

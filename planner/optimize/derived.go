@@ -63,7 +63,7 @@ func (p *Planner) pushed(q *logical.Select, base logical.ColumnID, cond expr.Exp
 		}
 		return x, nil
 	})
-	if err != nil || !possible || q.Grouped && len(q.Groups) == 0 {
+	if err != nil || !possible || q.Grouped && len(q.Groups) == 0 || q.Barrier && !(leakproof(inner) && onlyTables(q.From)) {
 		return nil, err
 	}
 	out := *q

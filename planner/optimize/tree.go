@@ -220,9 +220,9 @@ func (j *joining) subquery(r *logical.Subquery, below bool) (node, error) {
 // be written many times there.
 const maxMerged = 24
 
-// rowByRow reports whether a query has a row for each that FROM and WHERE have.
+// rowByRow reports whether a query has a row for each that FROM and WHERE have, and hides none.
 func rowByRow(q *logical.Select) bool {
-	if q.Grouped || q.Distinct || len(q.Order) > 0 || q.Limit != nil {
+	if q.Grouped || q.Distinct || len(q.Order) > 0 || q.Limit != nil || q.Barrier {
 		return false
 	}
 	if rows, ok := q.From.(*logical.Rows); ok { // SELECT without FROM, VALUES
