@@ -1,9 +1,13 @@
 package execute_test
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"sync"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
@@ -30,5 +34,31 @@ func TestBuildsAreTold(t *testing.T) {
 	}
 	if left := f.run("SELECT count(*) FROM ssmr.jobs"); left[0] != "0" {
 		t.Errorf("%s are left", left)
+	}
+}
+
+// TestCancelledBuildBesideChange guards that a cancelled index goes, although its table has changed since it was begun.
+func TestCancelledBuildBesideChange(t *testing.T) {
+	f := newFixture(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var once sync.Once
+	f.w.SetHook(func(string, object.PartitionID) error {
+		if len(f.w.Catalog().Relation("public", "t").Indexes) > 0 {
+			once.Do(func() {
+				f.changeTable("t")
+				cancel()
+			})
+		}
+		return nil
+	})
+	if _, _, err := f.rows(ctx, "CREATE INDEX made ON t (a)"); !errors.Is(err, context.Canceled) {
+		t.Errorf("CREATE INDEX: %v", err)
+	}
+	if err := f.w.Refresh(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if left := f.w.Catalog().Relation("public", "t").Indexes; len(left) > 0 {
+		t.Errorf("%s is left", left[0].Name)
 	}
 }

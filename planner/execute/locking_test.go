@@ -166,6 +166,24 @@ func TestDeadlock(t *testing.T) {
 	})
 }
 
+// TestDeadlockAtCommit guards that a COMMIT which is given up while it waits for locks leaves no doubt about its outcome.
+func TestDeadlockAtCommit(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		tx := b.x.Begin(execute.TransactionOptions{})
+		b.must(tx, "UPDATE a SET n = n + 1")
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "transact" {
+				return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
+			}
+			return nil
+		})
+		err := tx.Commit(t.Context())
+		if e := pgerror.As(err); e == nil || e.Code != pgerror.DeadlockDetected {
+			t.Errorf("COMMIT: %v", err)
+		}
+	})
+}
+
 // TestWritersWaitForEachOther has transactions change the same objects, statement by statement:
 // each waits for those before it, and none fails.
 func TestWritersWaitForEachOther(t *testing.T) {
