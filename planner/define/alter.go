@@ -55,6 +55,9 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 			return nil, err
 		}
 	}
+	if err := a.refersToItself(); err != nil {
+		return nil, err
+	}
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}

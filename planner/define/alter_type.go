@@ -235,6 +235,23 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 	return nil
 }
 
+// refersToItself is refers for the foreign keys from the table to itself whose columns have new types. It comes behind all actions: one
+// statement may change both ends.
+func (a *alterer) refersToItself() error {
+	t := a.table
+	retyped := func(c int) bool { return c < len(a.base.Columns) && !a.base.Columns[c].Type.Is(t.Columns[c].Type) }
+	for _, k := range t.ForeignKeys {
+		for at, c := range k.Columns {
+			if k.Parent == t.OID && (retyped(c) || retyped(k.To[at])) {
+				if err := refers(k.Name, &t.Columns[k.To[at]], &t.Columns[c]); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // rereadConditions gives constraints and indexes that read a column the operators of its new type.
 func (a *alterer) rereadConditions(i int) error {
 	t := a.table

@@ -38,3 +38,13 @@ DROP TABLE halves;
 DROP DOMAIN seven;
 DROP TABLE child, parent;
 DROP DOMAIN small, given;
+
+-- The two ends of a table's reference to itself have to fit, when the statement is done.
+CREATE TABLE own_parent (id int PRIMARY KEY, parent int REFERENCES own_parent);
+ALTER TABLE own_parent ALTER parent TYPE text;
+ALTER TABLE own_parent ALTER parent TYPE numeric;
+INSERT INTO own_parent VALUES (1, NULL), (2, 1);
+ALTER TABLE own_parent ALTER parent TYPE bigint, ALTER id TYPE bigint;
+INSERT INTO own_parent VALUES (3, 9);
+DELETE FROM own_parent WHERE id = 1;
+DROP TABLE own_parent;
