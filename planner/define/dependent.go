@@ -57,17 +57,12 @@ func (d *drop) definition(x *catalog.Definition) {
 	}
 }
 
-// definitionDependents lists the definitions that go with schemas, and what depends on those that go. gone
-// are all tables that are dropped.
-func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) {
+// definitionsThatGo are those that are named, those of the schemas that are, and the domains made of any of them. It lists those that are
+// not named.
+func (d *drop) definitionsThatGo() (goes map[object.OID]bool, list []dependent) {
 	snap, goes := d.Config.Catalog, make(map[object.OID]bool)
 	for _, ref := range d.spec.Definitions {
 		goes[ref.OID] = true
-	}
-	for _, ref := range gone {
-		for _, x := range snap.Sequences(snap.Tables[ref.ID]) {
-			goes[x.OID] = true
-		}
 	}
 	for _, schema := range slices.Backward(d.spec.Schemas) {
 		for _, x := range d.definitionsIn(schema.ID) {
@@ -78,7 +73,7 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 		}
 	}
 	if len(goes) == 0 {
-		return list
+		return goes, list
 	}
 	if d := snap.Type(datum.CIText); d != nil && goes[snap.Extension(d.Name).OID] { // the type goes with its extension
 		goes[d.OID] = true
@@ -90,6 +85,22 @@ func (d *drop) definitionDependents(gone []catalog.TableRef) (list []dependent) 
 				list = append(list, dependent{definition: x, name: d.describedDefinition(x), on: d.describedDefinition(of)})
 			}
 		}
+	}
+	return goes, list
+}
+
+// definitionDependents goes on from definitionsThatGo with what depends on these. gone are all tables that are dropped; their sequences go
+// with them, and are not listed.
+func (d *drop) definitionDependents(goes map[object.OID]bool, list []dependent, gone []catalog.TableRef) []dependent {
+	snap, owned := d.Config.Catalog, make(map[object.OID]bool)
+	for _, ref := range gone {
+		for _, x := range snap.Sequences(snap.Tables[ref.ID]) {
+			goes[x.OID], owned[x.OID] = true, true
+		}
+	}
+	list = slices.DeleteFunc(list, func(x dependent) bool { return owned[x.definition.OID] })
+	if len(goes) == 0 {
+		return list
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Definitions)) {
 		if x := snap.Definitions[id]; x.Domain != nil && !goes[id] && snap.SchemaByID(x.Schema) != nil {

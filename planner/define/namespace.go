@@ -177,7 +177,8 @@ func (d *drop) dependents() (list []dependent) {
 	for _, ref := range d.spec.Tables {
 		list = d.viewsOf(d.Config.Catalog.Tables[ref.ID], list)
 	}
-	list = d.viewsOfTypes(list)
+	goes, definitions := d.definitionsThatGo()
+	list = d.viewsOfTypes(goes, list)
 	gone := slices.Clone(d.spec.Tables)
 	for _, x := range list {
 		gone = append(gone, refOf(x.table))
@@ -190,7 +191,7 @@ func (d *drop) dependents() (list []dependent) {
 			}
 		}
 	}
-	return append(list, d.definitionDependents(gone)...)
+	return append(list, d.definitionDependents(goes, definitions, gone)...)
 }
 
 // mostListed bounds what a message lists.

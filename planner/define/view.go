@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/internal/session"
@@ -338,20 +339,10 @@ func (d *drop) listView(v *catalog.Table, on string, listed []dependent) []depen
 	return d.viewsOf(v, append(listed, dependent{table: v, name: d.described(v), on: on}))
 }
 
-// viewsOfTypes lists the views of this database that have types which are dropped, alone or with their schemas.
-func (d *drop) viewsOfTypes(listed []dependent) []dependent {
+// viewsOfTypes lists the views of this database that have types which go.
+func (d *drop) viewsOfTypes(goes map[object.OID]bool, listed []dependent) []dependent {
 	snap := d.Config.Catalog
-	citext := snap.Type(datum.CIText)
-	named := func(x *catalog.Definition) bool {
-		if x != nil && citext != nil && x.OID == citext.OID { // it goes with its extension
-			x = snap.Extension(x.Name)
-		}
-		return x != nil && (slices.Contains(d.spec.Definitions, x.Ref()) || slices.ContainsFunc(d.spec.Schemas, func(s catalog.SchemaRef) bool { return s.ID == x.Schema }))
-	}
-	goes := func(x *catalog.Definition) bool {
-		return named(x) ||
-			x != nil && slices.ContainsFunc(catalog.ChainOf(x.OID, snap.Definitions), func(x *catalog.Definition) bool { return named(snap.Type(x.Domain.Below())) })
-	}
+	citext := snap.Type(datum.CIText) // it is not among the definitions
 	needed := make(map[*catalog.Table]*catalog.Definition)
 	for _, v := range snap.Tables {
 		if v.View == nil || snap.SchemaByID(v.Schema) == nil {
@@ -366,7 +357,7 @@ func (d *drop) viewsOfTypes(listed []dependent) []dependent {
 		for _, c := range v.Columns {
 			types = append(types, snap.Type(c.Type))
 		}
-		if i := slices.IndexFunc(types, goes); i >= 0 {
+		if i := slices.IndexFunc(types, func(x *catalog.Definition) bool { return x != nil && goes[x.OID] }); i >= 0 {
 			needed[v] = types[i]
 		}
 	}
