@@ -236,42 +236,38 @@ func TestBuildBesideTransaction(t *testing.T) {
 	})
 }
 
+// buildGivingWay builds a unique index, which is told of a deadlock at its first lock where due says so. due sees all steps.
+func (b *bank) buildGivingWay(t *testing.T, due func(step string) bool) {
+	t.Helper()
+	var gaveWay atomic.Bool
+	b.w.SetHook(func(step string, _ object.PartitionID) error {
+		if due(step) && step == "lock" && gaveWay.CompareAndSwap(false, true) {
+			return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
+		}
+		return nil
+	})
+	defer b.w.SetHook(nil)
+	b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
+	if !gaveWay.Load() {
+		t.Error("it did not give way")
+	}
+}
+
 // TestBuildMeetsDeadlock guards that an index is built though a transaction of the building had to give way.
 func TestBuildMeetsDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {
-		var changed, waits, gaveWay atomic.Bool
-		b.w.SetHook(func(step string, _ object.PartitionID) error {
-			switch {
-			case step == "transact" && changed.CompareAndSwap(false, true):
+		var changed, waits atomic.Bool
+		b.buildGivingWay(t, func(step string) bool {
+			if step == "transact" && changed.CompareAndSwap(false, true) {
 				b.must(nil, "UPDATE a SET n = n + 1000 WHERE id = 1")
 				waits.Store(true)
-			case step == "lock" && waits.Load() && gaveWay.CompareAndSwap(false, true):
-				return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
 			}
-			return nil
+			return waits.Load()
 		})
-		defer b.w.SetHook(nil)
-		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
-		if !gaveWay.Load() {
-			t.Error("it did not give way")
-		}
 	})
 }
 
 // TestChangeMeetsDeadlock guards that a schema change outside of a transaction tries again where it had to give way for its table.
 func TestChangeMeetsDeadlock(t *testing.T) {
-	both(t, func(t *testing.T, b *bank) {
-		var gaveWay atomic.Bool
-		b.w.SetHook(func(step string, _ object.PartitionID) error {
-			if step == "lock" && gaveWay.CompareAndSwap(false, true) {
-				return pgerror.New(pgerror.DeadlockDetected, "deadlock detected")
-			}
-			return nil
-		})
-		defer b.w.SetHook(nil)
-		b.must(nil, "CREATE UNIQUE INDEX u ON a (n, id)")
-		if !gaveWay.Load() {
-			t.Error("it did not give way")
-		}
-	})
+	both(t, func(t *testing.T, b *bank) { b.buildGivingWay(t, func(string) bool { return true }) })
 }
