@@ -2,8 +2,9 @@ package storage
 
 import "bytes"
 
-// Gaps is a Reader of something that does not change. It remembers where no keys are: who looks for many that are not
-// there, near each other or behind all others, looks once for all of them. It belongs to one goroutine.
+// Gaps is a Reader of something that does not change, for who looks up many keys. It remembers what lies behind the last one: who
+// looks for keys that follow each other, or for many that are not there, near each other or behind all others, seeks once for all
+// of them. It belongs to one goroutine.
 type Gaps struct {
 	Reader
 	gaps []gap // by the first bytes of keys
@@ -13,14 +14,14 @@ type Gaps struct {
 type gap struct {
 	first byte
 	it    *Iterator
-	known bool
-	from  []byte // there is no key from here
-	to    []byte // to here, which is one; nil: to the last with this first byte
-	looks int
+	known bool   // there is no key between from and that of it; where it has none, to the last with this first byte
+	from  []byte // the first that is known not to be there
+	looks int    // that were not saved, since the last one that was
 	saved int
 }
 
-// A gap is looked for when so many keys have been. It has to save one look in two.
+// An iterator is made when so many keys have been looked up. One that has not saved a look among twice as many asks filters, and looks
+// for a gap at every so many.
 const gapLooks = 8
 
 // Get implements Reader.
@@ -29,15 +30,29 @@ func (g *Gaps) Get(dst, key []byte) (value []byte, found bool, err error) {
 		return g.Reader.Get(dst, key)
 	}
 	at := g.of(key[0])
-	if at.known && bytes.Compare(key, at.from) >= 0 && (at.to == nil || bytes.Compare(key, at.to) < 0) {
-		at.saved++
-		return dst, false, nil
+	if at.known && bytes.Compare(key, at.from) >= 0 && (!at.it.Valid() || bytes.Compare(key, at.it.Key()) <= 0) {
+		at.saved, at.looks = at.saved+1, 0
+		return at.take(dst, key)
 	}
-	at.looks++
-	if at.looks <= gapLooks || at.looks > 4*gapLooks && at.saved < at.looks/2 {
-		return g.Reader.Get(dst, key)
+	if at.looks++; at.it == nil {
+		if at.looks <= gapLooks {
+			return g.Reader.Get(dst, key)
+		}
+		var upper []byte
+		if at.first < 0xff {
+			upper = []byte{at.first + 1}
+		}
+		if at.it, err = g.Reader.NewIterator([]byte{at.first}, upper); err != nil {
+			return dst, false, err
+		}
 	}
-	return g.look(at, dst, key)
+	if at.known = at.looks <= 2*gapLooks || at.looks%(4*gapLooks) == 0; at.known {
+		at.it.SeekGE(key)
+		at.from = append(at.from[:0], key...)
+	} else {
+		at.it.probe(key)
+	}
+	return at.take(dst, key)
 }
 
 func (g *Gaps) of(first byte) *gap {
@@ -50,32 +65,17 @@ func (g *Gaps) of(first byte) *gap {
 	return &g.gaps[len(g.gaps)-1]
 }
 
-// look is Get that finds the gap in which the key would be.
-func (g *Gaps) look(at *gap, dst, key []byte) ([]byte, bool, error) {
-	if at.it == nil {
-		var upper []byte
-		if at.first < 0xff {
-			upper = []byte{at.first + 1}
-		}
-		it, err := g.Reader.NewIterator([]byte{at.first}, upper)
-		if err != nil {
-			return dst, false, err
-		}
-		at.it = it
+// take is Get where the iterator is at the key, if that is there. It goes on to the next one.
+func (at *gap) take(dst, key []byte) (value []byte, found bool, err error) {
+	if found = at.it.Valid() && bytes.Equal(at.it.Key(), key); found {
+		dst = append(dst, at.it.Value()...)
 	}
-	ok := at.it.SeekGE(key)
-	if err := at.it.Err(); err != nil {
-		return dst, false, err
+	if err = at.it.Err(); err == nil && found && at.known {
+		at.from = append(append(at.from[:0], key...), 0)
+		at.it.Next()
+		err = at.it.Err()
 	}
-	if ok && bytes.Equal(at.it.Key(), key) {
-		value := append(dst, at.it.Value()...)
-		return value, true, at.it.Err()
-	}
-	at.known, at.from, at.to = true, append(at.from[:0], key...), nil
-	if ok {
-		at.to = bytes.Clone(at.it.Key())
-	}
-	return dst, false, nil
+	return dst, found && err == nil, err
 }
 
 // Close lets the iterators go. The Reader stays open.

@@ -40,7 +40,7 @@ func TestGaps(t *testing.T) {
 		for _, at := range g.gaps {
 			saved += at.saved
 		}
-		if round%2 == 0 && saved < 500 {
+		if round%2 == 0 && saved < 600 {
 			t.Errorf("%d of 1000 looks were saved", saved)
 		}
 		if err := g.Close(); err != nil {

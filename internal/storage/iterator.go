@@ -29,7 +29,7 @@ func newIterator(s *Store, r pebble.Reader, p *prefix, part, lower, upper []byte
 // iterate is newIterator over keys as Pebble has them.
 func iterate(s *Store, r pebble.Reader, p *prefix, part []byte, keys keyRange) (*Iterator, error) {
 	it := new(cursor)
-	opts := &pebble.IterOptions{SkipPoint: it.pass, LowerBound: keys.from, UpperBound: keys.to}
+	opts := &pebble.IterOptions{SkipPoint: it.pass, LowerBound: keys.from, UpperBound: keys.to, UseL6Filters: true}
 	var err error
 	if it.Iterator, err = r.NewIter(opts); err != nil {
 		return nil, classify(err)
@@ -63,6 +63,12 @@ func (i *Iterator) Prev() bool { return i.move((*pebble.Iterator).Prev) }
 func (i *Iterator) SeekGE(key []byte) bool {
 	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
 	return i.move(func(it *pebble.Iterator) bool { return it.SeekGE(i.buf) })
+}
+
+// probe moves to a key if that is there, and asks filters first. Only a seek may follow.
+func (i *Iterator) probe(key []byte) bool {
+	i.buf = i.prefix.key(i.buf[:0], kindUser, i.part, key)
+	return i.move(func(it *pebble.Iterator) bool { return it.SeekPrefixGE(i.buf) })
 }
 
 // SeekLT moves to the last key that is less than key.
