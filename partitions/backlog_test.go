@@ -51,7 +51,7 @@ func TestFewRangesAreLocked(t *testing.T) {
 		part.Ranges = append(part.Ranges, command.Range{Table: id.Table(), Spans: []command.Span{{Start: id, End: id + "\x00"}}})
 	}
 	r, _ := newCluster(t, 1, nil)[0].service.replica(testPartition)
-	v, err := newEvaluation(t.Context(), r, &command.Prepare{Participants: []object.PartitionID{testPartition}, Part: part})
+	v, err := newEvaluation(t.Context(), r, &command.Prepare{Participants: []object.PartitionID{testPartition}, Part: part}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

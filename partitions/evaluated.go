@@ -13,6 +13,11 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
+// evaluates reports whether one of so many commands of an entry is evaluated before it is proposed.
+func (r *replica) evaluates(body command.Body, commands int) bool {
+	return !r.machine.Bounded(body) || comparesMany(body, commands)
+}
+
 // executeEvaluated evaluates commands of one group, those that need it, and has them executed in one entry
 // of the log. The outcome is that of a single command, or an []any of several.
 func executeEvaluated(ctx context.Context, replicas []*replica, commands []jointCommand) (any, error) {
@@ -30,19 +35,16 @@ func executeEvaluated(ctx context.Context, replicas []*replica, commands []joint
 		}
 	}()
 	for i, c := range commands {
-		if replicas[i].machine.Bounded(c.body) {
+		if !replicas[i].evaluates(c.body, len(commands)) {
 			continue
 		}
-		v, err := newEvaluation(ctx, replicas[i], c.body)
+		v, err := newEvaluation(ctx, replicas[i], c.body, len(commands))
 		if err != nil && pgerror.As(err) == nil {
 			return nil, err
 		} else if err != nil {
 			return answerTo(commands, i, &command.Vote{Err: pgerror.As(err)}), nil
 		}
 		list[i], reads = v, append(reads, v.reads)
-		if len(commands) > 1 {
-			v.room = v.atOnce(len(commands))
-		}
 	}
 	began := time.Now()
 evaluating:

@@ -32,6 +32,8 @@ const (
 	// lockedSpans bounds the ranges of one table that a command locks in the log, where each is compared with all that
 	// others want of the table. More are locked with what is between them.
 	lockedSpans = 16
+	// manyCompared are the objects of a part from which on it pays that the leader compares them for all replicas.
+	manyCompared = 64
 )
 
 // evaluation is a command whose cost has no known bound: the partition's leader evaluates it beside the
@@ -42,11 +44,13 @@ type evaluation struct {
 	body  command.Body
 	write *command.Write // of body; nil: it has Ranges only
 	part  command.Part   // of body; of a Write: empty
-	reads *readSet
-	locks []command.Range // that its commands lock
-	seed  uint64
-	room  int           // how many changes it may have; 0: it is staged
-	wait  time.Duration // for how long it may wait for others; 0: as long as its sender does
+	// compared are those of its effects that the leader compares for all replicas; see comparesMany.
+	compared []command.Effect
+	reads    *readSet
+	locks    []command.Range // that its commands lock
+	seed     uint64
+	room     int           // how many changes it may have; 0: it is staged
+	wait     time.Duration // for how long it may wait for others; 0: as long as its sender does
 
 	changes []change // ascending by id, where the Write is over spans
 	bytes   int
@@ -66,7 +70,43 @@ type change struct {
 	bytes  int // that it counts for, entries of indexes included
 }
 
-func newEvaluation(ctx context.Context, r *replica, body command.Body) (*evaluation, error) {
+// comparesMany reports whether one of so many commands of an entry has many objects that the leader can compare for all replicas. Its
+// transaction has to end in that entry, as it locks nothing that has left the command.
+func comparesMany(body command.Body, commands int) bool {
+	b, ok := body.(*command.Prepare)
+	if !ok || len(b.Part.Effects) < manyCompared || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.Loaded) > 0 {
+		return false
+	}
+	n := 0
+	for i := range b.Part.Effects {
+		if onlyCompared(&b.Part.Effects[i]) {
+			n++
+		}
+	}
+	return n >= manyCompared
+}
+
+// onlyCompared reports whether a replica would look an effect's object up for nothing but to compare it.
+func onlyCompared(e *command.Effect) bool { return e.Kind == command.EffectNone || e.Revision == 0 }
+
+// takeCompared makes compared. What exists and is not written leaves the part; of absent objects the log still decides whose they are.
+func (v *evaluation) takeCompared() (ids []object.ID) {
+	all := v.part.Effects
+	v.compared, v.part.Effects, ids = make([]command.Effect, 0, len(all)), nil, make([]object.ID, 0, len(all))
+	for i := range all {
+		e := &all[i]
+		if onlyCompared(e) {
+			v.compared, ids = append(v.compared, command.Effect{Target: e.Target, Revision: e.Revision, Used: e.Used}), append(ids, e.ID)
+		}
+		if e.Kind != command.EffectNone || e.Revision == 0 {
+			v.part.Effects = append(v.part.Effects, *e)
+		}
+	}
+	return ids
+}
+
+// newEvaluation begins that of one of so many commands of an entry.
+func newEvaluation(ctx context.Context, r *replica, body command.Body, commands int) (*evaluation, error) {
 	v := &evaluation{r: r, body: body, held: r.cfg.hold()}
 	switch b := body.(type) {
 	case *command.Write:
@@ -85,10 +125,13 @@ func newEvaluation(ctx context.Context, r *replica, body command.Body) (*evaluat
 			v.wait = orderedTime
 		}
 	}
-	if b, ok := body.(*command.Prepare); !ok || len(b.Participants) == 1 && !b.More && !b.Continues {
-		v.room = v.atOnce(1)
+	if b, ok := body.(*command.Prepare); !ok || commands > 1 || len(b.Participants) == 1 && !b.More && !b.Continues {
+		v.room = v.atOnce(commands)
 	}
 	var objects []object.ID
+	if comparesMany(body, commands) {
+		objects = v.takeCompared()
+	}
 	ranges := v.part.Ranges
 	if v.write != nil {
 		v.seed = v.write.Context.Seed
@@ -164,9 +207,17 @@ func (v *evaluation) run(ctx context.Context, all bool) (*command.Vote, error) {
 	return v.evaluate(ctx, false)
 }
 
-// compare compares the Ranges that were read; of nil changes all.
+// compare compares the Ranges that were read, and compared; of nil changes all.
 func (v *evaluation) compare(ctx context.Context, changed []object.ID) (*command.Vote, error) {
-	part := command.Part{Tables: v.part.Tables}
+	part := command.Part{Tables: v.part.Tables, Effects: v.compared}
+	if changed != nil {
+		part.Effects = nil
+		for _, e := range v.compared {
+			if _, found := slices.BinarySearch(changed, e.ID); found {
+				part.Effects = append(part.Effects, e)
+			}
+		}
+	}
 	for _, r := range v.part.Ranges {
 		hasChanged := func(s command.Span) bool {
 			at, _ := slices.BinarySearch(changed, s.Start)
@@ -176,7 +227,7 @@ func (v *evaluation) compare(ctx context.Context, changed []object.ID) (*command
 			part.Ranges = append(part.Ranges, r)
 		}
 	}
-	if len(part.Ranges) == 0 {
+	if len(part.Ranges)+len(part.Effects) == 0 {
 		return &command.Vote{}, nil
 	}
 	out, err := v.r.validate(ctx, &command.Validate{Part: part}, false, v.hasty())
@@ -295,7 +346,7 @@ func (v *evaluation) next(term uint64) (body *command.Prepare, last bool) {
 	last = single || n == len(v.changes) && len(v.left) == 0
 	body = &command.Prepare{
 		Participants: []object.PartitionID{v.r.id},
-		Evaluated:    &command.Evaluated{Term: term, Exclusive: v.staged || !last, Large: last && len(v.rows) > 0},
+		Evaluated:    &command.Evaluated{Term: term, Exclusive: v.staged || !last, Large: last && len(v.rows) > 0, Compared: v.compared != nil},
 	}
 	if b, ok := v.body.(*command.Prepare); ok {
 		e := body.Evaluated

@@ -368,7 +368,7 @@ func (s *Service) executeJointly(ctx context.Context, from object.NodeID, assign
 func enterTogether(ctx context.Context, replicas []*replica, commands []jointCommand, addressed []replication.Addressed, conclusive, late bool) (any, error) {
 	bounded := !late
 	for i, r := range replicas {
-		bounded = bounded && r.machine.Bounded(commands[i].body)
+		bounded = bounded && !r.evaluates(commands[i].body, len(commands))
 	}
 	first := len(addressed) - len(commands)
 	switch {

@@ -121,7 +121,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		body = leavingLocked(*b, pass)
 		encoded = command.WithBody(encoded, body)
 	}
-	if why != 0 || !r.machine.Bounded(body) {
+	if why != 0 || r.evaluates(body, 1) {
 		sent := []jointCommand{{r.id, encoded, body}}
 		if !conclusive {
 			outcome, err := executeEvaluated(ctx, []*replica{r}, sent)

@@ -75,6 +75,7 @@ const (
 	evaluatedLarge byte = 1 << iota
 	evaluatedExclusive
 	evaluatedSingle
+	evaluatedCompared
 )
 
 func appendPrepare(dst []byte, p *Prepare) []byte {
@@ -99,19 +100,19 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 }
 
 func appendEvaluated(dst []byte, e *Evaluated) []byte {
-	flags := flag(e.Large, evaluatedLarge) | flag(e.Exclusive, evaluatedExclusive) | flag(e.Single, evaluatedSingle)
+	flags := flag(e.Large, evaluatedLarge) | flag(e.Exclusive, evaluatedExclusive) | flag(e.Single, evaluatedSingle) | flag(e.Compared, evaluatedCompared)
 	dst = appendUint(append(dst, flags), e.Term)
 	return appendResults(dst, e.Results)
 }
 
 func (r *reader) evaluated() *Evaluated {
 	flags := r.byte()
-	if flags > evaluatedLarge|evaluatedExclusive|evaluatedSingle {
+	if flags > evaluatedLarge|evaluatedExclusive|evaluatedSingle|evaluatedCompared {
 		r.fail("unknown flags of an evaluated command")
 	}
 	return &Evaluated{
 		Large: flags&evaluatedLarge != 0, Exclusive: flags&evaluatedExclusive != 0, Single: flags&evaluatedSingle != 0,
-		Term: r.uint(), Results: r.results(),
+		Compared: flags&evaluatedCompared != 0, Term: r.uint(), Results: r.results(),
 	}
 }
 

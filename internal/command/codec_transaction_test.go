@@ -50,7 +50,7 @@ func transactionBodies() []Body {
 			Transaction: exampleID, Participants: []object.PartitionID{2}, Part: *examplePart(),
 			Evaluated: &Evaluated{Term: 7, Results: []*Result{{Affected: 3, Rows: [][]byte{{1}}}, {}}, Large: true, Exclusive: true},
 		},
-		&Prepare{Participants: []object.PartitionID{2}, Evaluated: &Evaluated{Single: true}},
+		&Prepare{Participants: []object.PartitionID{2}, Evaluated: &Evaluated{Single: true, Compared: true}},
 		&Conclude{Commit: []object.TransactionID{exampleID, exampleOwner}, Forget: []object.TransactionID{exampleOwner}},
 		&Conclude{Abort: []object.TransactionID{exampleID}},
 		&Conclude{},

@@ -67,6 +67,9 @@ type Evaluated struct {
 	// Single says that the command was a Write. It has no transaction, and is answered with a
 	// Result.
 	Single bool
+	// Compared says that the leader has compared the Effects, too, as far as they write nothing or create an object. Those of
+	// objects that exist and are not written are gone, and an object of revision 0 need not be looked for.
+	Compared bool
 }
 
 // Part is one partition's share of a transaction. What it does is done in the

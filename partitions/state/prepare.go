@@ -79,6 +79,9 @@ func (p *preparing) consider() (*command.Vote, error) {
 	return nil, nil
 }
 
+// compared reports whether the part is a large one, whose objects the leader has compared.
+func (p *preparing) compared() bool { return p.b.Evaluated != nil && p.b.Evaluated.Compared }
+
 // malformed refuses what no coordinator sends.
 func malformedPrepare(what string) *command.Vote {
 	return &command.Vote{Err: pgerror.New(pgerror.InternalError, "malformed prepare: %s", what)}
@@ -196,6 +199,9 @@ func (p *preparing) standings() (*command.Vote, error) {
 	p.versions = make([]object.LocationVersion, len(part.Effects))
 	for i := range part.Effects {
 		e := &part.Effects[i]
+		if p.compared() && e.Revision == 0 {
+			p.x.knownAbsent(e.ID)
+		}
 		var err error
 		if p.versions[i], err = stand(&e.Target); err != nil {
 			return nil, err
@@ -456,7 +462,7 @@ func (p *preparing) execute() (*command.Vote, error) {
 	x := p.x
 	room := room{}
 	for _, c := range p.on.changed {
-		if err := x.carryOut(c.ID, c.effect(p.revision()), &room); err != nil {
+		if err := p.carryOut(c, &room); err != nil {
 			return nil, err
 		}
 	}
@@ -465,6 +471,18 @@ func (p *preparing) execute() (*command.Vote, error) {
 	}
 	x.m.counters.direct.Add(1)
 	return &command.Vote{Results: p.results}, nil
+}
+
+// carryOut writes an object at once. The new ones of a large part are kept out of the cache, as those of a load are.
+func (p *preparing) carryOut(c *stagedCell, room *room) error {
+	x, e := p.x, c.effect(p.revision())
+	if p.compared() && c.base == 0 && e.Creates() {
+		if cell := x.objects[c.ID]; cell == nil || !cell.Dirty {
+			delete(x.objects, c.ID)
+			return x.carryOutNew(c.ID, e, room, true)
+		}
+	}
+	return x.carryOut(c.ID, e, room)
 }
 
 // stage locks what the part means and stages what it writes.

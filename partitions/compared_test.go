@@ -1,0 +1,104 @@
+package partitions
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// readMany reads what fill has made in two partitions. It returns a transaction that checks all of that, and the greatest value.
+func readMany(t *testing.T, c *Client) (x *command.Transaction, greatest int64) {
+	x = new(command.Transaction)
+	for p := 1; p <= 2; p++ {
+		q := pointRead(0)
+		q.Targets, q.View.Track = nil, true
+		for i := range manyCompared + 1 {
+			q.Targets = append(q.Targets, command.Target{ID: idOf(1000*p + i), Version: 10})
+		}
+		chunk := must(c.Read(testContext(t), object.PartitionID(p), q))
+		for chunk.Refusal != nil {
+			chunk = must(c.Read(testContext(t), object.PartitionID(p), q))
+		}
+		part := command.Part{Tables: []command.TableVersion{{Table: testTable, Schema: schemaVersion}}}
+		for i, target := range q.Targets {
+			part.Effects = append(part.Effects, command.Effect{Target: target, Revision: chunk.Revisions[i]})
+			greatest = max(greatest, number(t, chunk.Rows[i:i+1]))
+		}
+		x.Parts = append(x.Parts, command.Share{Partition: object.PartitionID(p), Part: part})
+	}
+	return x, greatest
+}
+
+func rowOf(id int, n int64) []byte {
+	return datum.AppendRow(nil, []datum.Datum{datum.NewInt(int64(id)), datum.NewInt(n)})
+}
+
+// Invariant 3: transactions that have read many objects each write another one, with a value above all that they have seen. Only what they
+// have read tells that two cannot take the same.
+func TestManyReadsAreSerializable(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		fill(t, nodes[0].client, 2, manyCompared+1)
+		var taken sync.Map
+		var clients sync.WaitGroup
+		for i := range 6 {
+			clients.Go(func() {
+				for c, done := nodes[i%3].client, 0; done < 10 && !t.Failed(); {
+					x, greatest := readMany(t, c)
+					e := &x.Parts[i%2].Part.Effects[i]
+					e.Kind, e.Row = command.EffectPut, rowOf(1000*(1+i%2)+i, greatest+1)
+					if votes := must(c.Transact(testContext(t), x)); votes[0].Yes() && votes[1].Yes() {
+						if _, twice := taken.LoadOrStore(greatest, i); twice {
+							t.Errorf("two transactions have followed %d", greatest)
+						}
+						done++
+					}
+				}
+			})
+		}
+		clients.Wait()
+	})
+}
+
+// Invariant 1: of those who create one object at once, among many others or alone, one does, and all replicas have what he has written.
+func TestOneOfManyIsCreatedOnce(t *testing.T) {
+	eachLayout(t, func(t *testing.T, groups layout) {
+		nodes := newClusterIn(t, 3, 2, groups, nil)
+		fill(t, nodes[0].client, 2, manyCompared+1)
+		for id := 5000; id < 5040; id++ {
+			var winners, winner atomic.Int64
+			var clients sync.WaitGroup
+			for i := range int64(4) {
+				c := nodes[i%3].client
+				x, _ := readMany(t, c)
+				part := &x.Parts[0].Part
+				part.Effects = append(part.Effects, command.Effect{Target: command.Target{ID: idOf(id), Version: 10, Row: rowOf(id, i)}, Kind: command.EffectPut})
+				x.Parts = x.Parts[:1+i%2]
+				clients.Go(func() {
+					won := true
+					if i == 0 && id%2 == 0 {
+						won = must(c.Write(testContext(t), 1, createOf(10, id))).Affected == 1
+					} else {
+						for _, v := range must(c.Transact(testContext(t), x)) {
+							won = won && v.Yes()
+						}
+					}
+					if won {
+						winners.Add(1)
+						winner.Store(i)
+					}
+				})
+			}
+			clients.Wait()
+			for _, n := range nodes {
+				if got := valueOf(t, n.client, 1, id); winners.Load() != 1 || got != winner.Load() {
+					t.Fatalf("%d have created object %d, the last one was %d; it has %d", winners.Load(), id, winner.Load(), got)
+				}
+			}
+		}
+	})
+}
