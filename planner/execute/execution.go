@@ -340,7 +340,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	case *plan.Query:
 		var err error
 		e.rows, err = e.run.Open(r.Stage)
-		passOn(e.rows)
+		operator.PassOn(e.rows)
 		return err
 	case *plan.Insert:
 		return e.insert(ctx, r)

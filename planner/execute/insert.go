@@ -259,7 +259,7 @@ func (in *insertion) build(ctx context.Context) error {
 	}
 	defer source.Close()
 	if !in.wide { // each row is encoded at once
-		passOn(source)
+		operator.PassOn(source)
 	}
 	for {
 		row, ok, err := source.Next(ctx)

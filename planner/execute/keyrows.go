@@ -26,7 +26,7 @@ type keyRows struct {
 	held  *memory.Hold // the execution's
 	lock  *plan.Lock   // of what is read; nil: none
 
-	inPlace bool // see passOn
+	inPlace bool // see DecodeInPlace
 
 	begun    bool
 	complete bool // all rows were given out
@@ -367,3 +367,6 @@ func (r *keyRows) Close() {
 func seedFor(seed uint64, p object.PartitionID) uint64 {
 	return seed ^ uint64(p)*0x9e3779b97f4a7c15
 }
+
+// DecodeInPlace implements operator.Encoded.
+func (r *keyRows) DecodeInPlace() { r.inPlace = true }

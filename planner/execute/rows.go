@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
 // encodedRows is a stream of rows as partitions send them.
@@ -41,15 +40,4 @@ func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inP
 		return row, internalError("a partition's row has %d columns, not %d", len(row), width)
 	}
 	return row, nil
-}
-
-// passOn says that all rows of a stream go to the client, or are copied: they can be decoded in place. An operator that kept some of them
-// would keep all that was sent with these.
-func passOn(rows operator.Rows) {
-	switch r := rows.(type) {
-	case *scanRows:
-		r.inPlace = true
-	case *keyRows:
-		r.inPlace = true
-	}
 }

@@ -53,7 +53,7 @@ type scanRows struct {
 	// draft says that the transaction is not told what was read until adopt is called.
 	draft   bool
 	drafts  *[]draftRead // where it is noted meanwhile; may be nil
-	inPlace bool         // see passOn
+	inPlace bool         // see DecodeInPlace
 	// home, where all objects may have one, finds it for the only stream; everywhere makes the
 	// streams of all partitions.
 	home       func(context.Context) (at object.PartitionID, nowhere bool)
@@ -533,6 +533,9 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	return r.take(ctx)
 }
+
+// DecodeInPlace implements operator.Encoded.
+func (r *scanRows) DecodeInPlace() { r.inPlace = true }
 
 // take decodes the next row of the stream whose turn it is.
 func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {

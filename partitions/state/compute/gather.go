@@ -22,6 +22,7 @@ type Gatherer struct {
 
 	seen      map[string]struct{} // rows that were sent, of a DISTINCT
 	seenBytes int
+	looked    int // rows, of a DISTINCT
 
 	first  *firstRows
 	groups *groups
@@ -92,7 +93,9 @@ func (g *Gatherer) project() ([]byte, error) {
 // Send adds a row to those that are to be sent.
 func (g *Gatherer) Send(row []byte) {
 	if len(g.Rows) == 1 && g.limit > 1 { // more are likely to follow
-		g.Rows = slices.Grow(g.Rows, int(min(g.limit, 64)))
+		g.Rows = slices.Grow(g.Rows, int(min(g.limit, 2*fewRows)))
+	} else if len(g.Rows) == 2 && g.limit < 0 {
+		g.Rows = slices.Grow(g.Rows, fewRows)
 	}
 	if g.taken > 0 { // a chunk has about as many as the one before
 		g.Rows, g.taken = slices.Grow(g.Rows, g.taken+g.taken/8), 0
@@ -107,6 +110,9 @@ func (g *Gatherer) full() error {
 	}
 	return nil
 }
+
+// fewRows are so few that room for them is made at once, and that it does not pay to leave out those that are equal.
+const fewRows = 32
 
 // maxChunkRows bounds the rows of a chunk.
 const maxChunkRows = 1 << 16
@@ -154,6 +160,9 @@ const maxKey = 1 << 20
 func (g *Gatherer) known(values []datum.Datum, row []byte) bool {
 	if len(row) > maxKey {
 		g.limit = -1
+		return false
+	}
+	if g.looked++; g.looked <= fewRows && g.limit < 0 {
 		return false
 	}
 	if _, known := g.seen[string(row)]; known {

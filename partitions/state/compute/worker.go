@@ -34,7 +34,8 @@ type Worker struct {
 	Stored   []byte // all of Row, encoded, where Program.First has that sent; nil: it is to be encoded
 	Out      []byte
 	selected []uint16 // see Select
-	room     []byte   // of the rows of an answer; see keep
+	room     []byte   // of the rows of answers; see keep
+	kept     int      // bytes of the answer's rows
 
 	// made is what expressions have made for the row at hand, of budget: only beside the log,
 	// where a refusal decides nothing.
@@ -135,7 +136,10 @@ func (w *Worker) Release() {
 	w.shrink()
 	w.Env.Params, w.Env.Row, w.Env.Format, w.Env.Interrupt = nil, nil, nil, nil
 	w.Env.LimitWork(0)
-	w.room, w.Stored = nil, nil
+	w.kept, w.Stored = 0, nil
+	if cap(w.room) > minRoom {
+		w.room = nil
+	}
 }
 
 // shrink lets go of the last row.
@@ -209,9 +213,10 @@ func (w *Worker) project(list []expr.Expr) ([]byte, error) {
 	return w.Encode(bytes)
 }
 
-// Rows of an answer share memory: the only one has its own, and more of them pieces between these.
+// Rows of an answer share memory: the first one has its own, and more of them pieces between these. What is left of a small piece is for
+// the next answer.
 const (
-	minRoom = 1 << 10
+	minRoom = 4 << 10
 	maxRoom = 16 << 10
 )
 
@@ -221,12 +226,12 @@ func (w *Worker) keep(row []byte) []byte {
 		w.Out = nil
 		return row[:len(row):len(row)]
 	}
+	before := w.kept
+	if w.kept += len(row); before == 0 {
+		return append(make([]byte, 0, len(row)), row...)
+	}
 	if len(row) > cap(w.room)-len(w.room) {
-		size := len(row)
-		if w.room != nil {
-			size = max(size, min(max(2*cap(w.room), minRoom), maxRoom))
-		}
-		w.room = make([]byte, 0, size)
+		w.room = make([]byte, 0, max(len(row), min(max(before, minRoom), maxRoom)))
 	}
 	start := len(w.room)
 	w.room = append(w.room, row...)

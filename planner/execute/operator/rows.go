@@ -85,3 +85,14 @@ func (a *arena) clone(row []datum.Datum) []datum.Datum {
 	copy(kept, row)
 	return kept
 }
+
+// Encoded are Rows that are decoded from what was sent. After DecodeInPlace their values refer to that, and are not copied.
+type Encoded interface{ DecodeInPlace() }
+
+// PassOn says that all rows of a stream go to the client, are copied, or are all kept: they can be decoded in place. An operator that kept some
+// of them would keep all that was sent with these.
+func PassOn(rows Rows) {
+	if r, ok := rows.(Encoded); ok {
+		r.DecodeInPlace()
+	}
+}

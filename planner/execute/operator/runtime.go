@@ -172,6 +172,9 @@ func (r *Runtime) Close() {
 
 // Sort sorts an input, of which only so many first rows are needed; -1: all.
 func (r *Runtime) Sort(input Rows, order []command.Order, first int64) Rows {
+	if first < 0 {
+		PassOn(input)
+	}
 	return &sortRows{run: r, input: input, order: order, first: first, memory: r.Memory("The sort")}
 }
 

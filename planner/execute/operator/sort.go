@@ -3,6 +3,7 @@ package operator
 import (
 	"container/heap"
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -121,7 +122,9 @@ func (r *sortRows) keep(ctx context.Context, row sortRow) error {
 	if err != nil {
 		return err
 	}
-	row.row = r.room.clone(row.row)
+	if row.row = r.room.clone(row.row); len(r.kept) == cap(r.kept) && len(r.kept) < 1<<10 { // append would copy them at each power of two
+		r.kept = slices.Grow(r.kept, max(3*len(r.kept), 8))
+	}
 	if r.first > 0 {
 		heap.Push((*sortHeap)(r), row)
 	} else {
