@@ -22,6 +22,8 @@ const (
 	// buildAtOnce is how many rows one transaction looks at, buildBytes about how many bytes of them.
 	buildAtOnce = 1000
 	buildBytes  = 1 << 20
+	// buildObjects bounds the rows, entries and parents of a transaction that builds: so many go into one entry of a log.
+	buildObjects = 4000
 	// buildBeside is how many transactions are made ready at a time.
 	buildBeside = 2
 )
@@ -109,7 +111,8 @@ func (b *building) work(ctx context.Context, e *Execution) (err error) {
 func (b *building) see(ctx context.Context) (some []seenRow, err error) {
 	b.reading.Lock()
 	defer b.reading.Unlock()
-	for bytes := int64(0); len(some) < rowsAtOnce(b.table) && bytes < buildBytes; {
+	most := max(min(2*rowsAtOnce(b.table), buildObjects/(1+len(b.indexes)+len(b.keys))), 1)
+	for bytes := int64(0); len(some) < most && bytes < buildBytes; {
 		row, ok, err := b.rows.Next(ctx)
 		if err != nil || !ok {
 			return some, err
@@ -155,13 +158,14 @@ func (b *building) begin(ctx context.Context, e *Execution) *Execution {
 	return e.step(ctx, tx)
 }
 
-// commit commits one transaction after another. Between two it leaves others as much time as the last one took.
+// commit commits one transaction after another. Between two it leaves others a quarter of the time that the last one took: about
+// that much of it is spent in the log, where they have waited.
 func (b *building) commit(ctx context.Context, tx *Transaction) error {
 	b.committing.Lock()
 	defer b.committing.Unlock()
 	began := time.Now()
 	err := tx.Commit(ctx)
-	_ = sleep(ctx, time.Since(began))
+	_ = sleep(ctx, time.Since(began)/4)
 	return err
 }
 
