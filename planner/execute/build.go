@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -18,16 +17,18 @@ import (
 // Nobody waits for that. Where one breaks the constraint that is taken back. A transaction that has changed
 // the table has it for itself, and does all that as a part of it.
 
-// buildPause is how long a change of the table by others is waited for.
+// buildPause is the time between two looks at a table that others are changing.
 const buildPause = 100 * time.Millisecond
 
-// build completes what a schema change has added to a table, which is t now, and validates what it is to. Where others
-// change the table meanwhile it begins again.
+// build completes what a schema change has added to a table, which is t now, and validates what it is to. Where that
+// fails, what was added is taken back.
 func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
-	own := make(map[object.OID]bool)
+	adds := &addition{table: t.OID, checked: a.Validate, notNull: a.Spec.NotNull}
 	if !a.None {
-		own = added(a.Spec.Table, t)
+		adds.made = added(a.Spec.Table, t)
 	}
+	own := make(map[object.OID]bool)
+	maps.Copy(own, adds.made)
 	for _, id := range a.Validate {
 		own[id] = true
 	}
@@ -36,22 +37,25 @@ func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Ta
 	}
 	told := e.builds(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
 	defer told.end()
+	err := e.complete(ctx, t, own, told)
+	if err != nil && e.tx == nil {
+		e.takeBack(ctx, adds, err)
+	}
+	return err
+}
+
+// complete makes indexes and foreign keys valid. Where others change the table meanwhile it begins again.
+func (e *Execution) complete(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	for tries := 1; ; tries++ {
-		err := e.buildOnce(ctx, &a.Spec, t, own, told)
+		err := e.buildOnce(ctx, t, own, told)
 		if !errors.Is(err, ErrReplan) {
 			return err
 		}
 		if e.tx != nil || tries >= e.x.cfg.MaxRounds {
 			return errSchemaChanged()
 		}
-		if err := sleep(ctx, buildPause); err != nil {
+		if t, err = e.unfenced(ctx, t.OID); err != nil {
 			return err
-		}
-		if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-			return e.x.unasked(ctx, err)
-		}
-		if t = e.catalog().TableByOID(t.OID); t == nil {
-			return errSchemaChanged()
 		}
 		left, gone := unfinished(t, own)
 		if gone {
@@ -59,6 +63,26 @@ func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Ta
 		}
 		if len(left) == 0 { // another session has gone on with it
 			return nil
+		}
+	}
+}
+
+// unfenced waits until others have changed a table, as for a lock, and returns it.
+func (e *Execution) unfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
+	for since := time.Now(); ; {
+		if err := sleep(ctx, buildPause); err != nil {
+			return nil, err
+		}
+		if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
+			return nil, e.x.unasked(ctx, err)
+		}
+		switch t, most := e.catalog().TableByOID(id), e.settings.LockTimeout; {
+		case t == nil:
+			return nil, errSchemaChanged()
+		case !t.Fenced:
+			return t, nil
+		case most > 0 && time.Since(since) > most:
+			return nil, ErrLockTimeout
 		}
 	}
 }
@@ -106,7 +130,7 @@ func builds(wanted *catalog.Table) bool {
 		slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 })
 }
 
-func (e *Execution) buildOnce(ctx context.Context, wanted *catalog.Change, t *catalog.Table, own map[object.OID]bool, told *progress) error {
+func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	c := &constraints{table: t}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; own[x.OID] && !e.tx.loaded(x.Entries) { // or refill has made the entries
@@ -123,41 +147,27 @@ func (e *Execution) buildOnce(ctx context.Context, wanted *catalog.Change, t *ca
 			return err
 		}
 	}
-	failure := e.buildRows(ctx, c, told)
-	if failure != nil && (e.tx != nil || errors.Is(failure, ErrReplan)) {
-		return failure
-	}
-	release, err := e.exclusive(ctx, []*catalog.Table{t}) // also to take it back, as far as it may wait
-	if failure = cmp.Or(failure, err); err == nil {
-		defer release()
-	}
-	change := catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: built(t, own, failure == nil)}
-	if failure != nil { // nor is a column NOT NULL that was not before
-		change.Table.Columns = slices.Clone(t.Columns)
-		for _, i := range wanted.NotNull {
-			change.Table.Columns[i].NotNull = false
-		}
-	}
-	_, err = e.schema().AlterTable(context.WithoutCancel(ctx), change)
-	if err = e.changed(ctx, err); failure == nil || errors.Is(err, ErrReplan) {
+	if err := e.buildRows(ctx, c, told); err != nil {
 		return err
 	}
-	return failure
+	release, err := e.exclusive(ctx, []*catalog.Table{t})
+	if err != nil {
+		return err
+	}
+	defer release()
+	_, err = e.schema().AlterTable(context.WithoutCancel(ctx), replacing(t, built(t, own)))
+	return e.changed(ctx, err)
 }
 
-// built is a table whose new constraints are valid, or are gone. Those that were to be validated stay.
-func built(t *catalog.Table, own map[object.OID]bool, valid bool) *catalog.Table {
+// built is a table whose new constraints are valid.
+func built(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
 	next := *t
 	next.Indexes, next.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)
-	if !valid {
-		next.Indexes = slices.DeleteFunc(next.Indexes, func(x catalog.Index) bool { return own[x.OID] })
-		next.ForeignKeys = slices.DeleteFunc(next.ForeignKeys, func(k catalog.ForeignKey) bool { return own[k.OID] && !k.NotValid })
-	}
 	for i := range next.Indexes {
 		next.Indexes[i].Building = next.Indexes[i].Building && !own[next.Indexes[i].OID]
 	}
 	for i := range next.ForeignKeys {
-		if k := &next.ForeignKeys[i]; valid && own[k.OID] {
+		if k := &next.ForeignKeys[i]; own[k.OID] {
 			k.Building, k.NotValid = false, false
 		}
 	}

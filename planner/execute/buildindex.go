@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -49,22 +48,8 @@ func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) er
 	if ctx.Err() == nil {
 		return nil
 	}
-	return cmp.Or(e.takeBack(context.WithoutCancel(ctx), t, own), context.Cause(ctx))
-}
-
-// takeBack drops indexes of a table, whatever others have changed of it since it was t.
-func (e *Execution) takeBack(ctx context.Context, t *catalog.Table, own map[object.OID]bool) error {
-	for tries := 1; t != nil; tries++ {
-		change := catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: built(t, own, false)}
-		if _, err := e.schema().AlterTable(ctx, change); !notExecuted(err) || tries >= e.x.cfg.MaxRounds {
-			return err
-		}
-		if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
-			return err
-		}
-		t = e.catalog().TableByOID(t.OID)
-	}
-	return nil
+	e.takeBack(ctx, &addition{table: t.OID, made: own}, ctx.Err())
+	return context.Cause(ctx)
 }
 
 // buildIn builds an index in one partition, step by step. Between two it leaves others as much time as the last

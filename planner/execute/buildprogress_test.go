@@ -37,28 +37,41 @@ func TestBuildsAreTold(t *testing.T) {
 	}
 }
 
-// TestCancelledBuildBesideChange guards that a cancelled index goes, although its table has changed since it was begun.
+// TestCancelledBuildBesideChange guards that a cancelled index or foreign key goes, although its table has changed since it was begun.
 func TestCancelledBuildBesideChange(t *testing.T) {
-	f := newFixture(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	var once sync.Once
-	f.w.SetHook(func(string, object.PartitionID) error {
-		if len(f.w.Catalog().Relation("public", "t").Indexes) > 0 {
-			once.Do(func() {
-				f.changeTable("t")
-				cancel()
-			})
+	for _, sql := range []string{
+		"CREATE INDEX made ON t (a)",
+		"CREATE UNIQUE INDEX made ON t (a, id)",
+		"ALTER TABLE t ADD UNIQUE (a, id)",
+		"ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES t",
+	} {
+		f := newFixture(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var once sync.Once
+		f.w.SetHook(func(string, object.PartitionID) error {
+			if f.additions("t") > 0 {
+				once.Do(func() {
+					f.changeTable("t")
+					cancel()
+				})
+			}
+			return nil
+		})
+		if _, _, err := f.rows(ctx, sql); !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: %v", sql, err)
 		}
-		return nil
-	})
-	if _, _, err := f.rows(ctx, "CREATE INDEX made ON t (a)"); !errors.Is(err, context.Canceled) {
-		t.Errorf("CREATE INDEX: %v", err)
+		if err := f.w.Refresh(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if f.additions("t") > 0 {
+			t.Errorf("%s: it is left", sql)
+		}
 	}
-	if err := f.w.Refresh(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if left := f.w.Catalog().Relation("public", "t").Indexes; len(left) > 0 {
-		t.Errorf("%s is left", left[0].Name)
-	}
+}
+
+// additions counts the indexes and foreign keys of a table.
+func (f *fixture) additions(name string) int {
+	t := f.w.Catalog().Relation("public", name)
+	return len(t.Indexes) + len(t.ForeignKeys)
 }

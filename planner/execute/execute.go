@@ -103,6 +103,7 @@ type Executor struct {
 	statistics *statistics.Cache
 	traffic    *traffic.Counter
 	uses       tablelocks.Locks
+	behind     background
 
 	locksLost atomic.Int64 // transactions that failed for it
 }
@@ -123,6 +124,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	}
 	x := &Executor{cfg: cfg, deps: deps, traffic: traffic.New(deps.Clock.Now)}
 	x.replacer = newReplacer(x)
+	x.behind.ctx, x.behind.stop = context.WithCancel(context.Background())
 	x.statistics = statistics.NewCache(statistics.Config{
 		Sample: x.statisticsOf, Dir: cfg.StatisticsDir, Now: deps.Clock.Now, Logger: cfg.Logger,
 		Exists: func(table object.OID) bool { return deps.Catalog.Catalog().TableByOID(table) != nil },

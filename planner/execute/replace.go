@@ -350,4 +350,5 @@ func (x *Executor) Counters() []status.Counter {
 func (x *Executor) Close() {
 	x.statistics.Close()
 	x.replacer.close()
+	x.behind.close()
 }

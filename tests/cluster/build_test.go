@@ -4,9 +4,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -85,4 +88,42 @@ func count(t *testing.T, n *harness.Node, sql string) (value int) {
 	}
 	t.Fatal(fmt.Errorf("%s: %w", sql, err))
 	return 0
+}
+
+// TestBuildBesideHeldTable has a transaction change a table while a unique index of it is built. The build waits for it. One that may
+// not wait any longer leaves no index, though nobody can drop that before the transaction ends.
+func TestBuildBesideHeldTable(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int)")
+	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 60000) AS n")
+	for i, c := range []struct {
+		setting, code string
+		left          int
+	}{{"lock_timeout = '1s'", "55P03", 0}, {"statement_timeout = '2s'", "57014", 0}, {"lock_timeout = 0", "", 1}} {
+		harness.MustExec(t, builder, "RESET ALL; SET "+c.setting)
+		done := make(chan string, 1)
+		go func() {
+			failed := &pgconn.PgError{}
+			if _, err := builder.Exec(t.Context(), "CREATE UNIQUE INDEX built ON item (code)"); err != nil && !errors.As(err, &failed) {
+				t.Error(err)
+			}
+			done <- failed.Code
+		}()
+		waitUntil(t, "the index is being built", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") > 0 })
+		harness.MustExec(t, holder, fmt.Sprintf("BEGIN; ALTER TABLE item ADD c%d int", i))
+		if c.code == "" {
+			time.Sleep(3 * time.Second)
+		} else {
+			waitUntil(t, "the statement has ended", func() bool { return len(done) > 0 })
+		}
+		harness.MustExec(t, holder, "COMMIT")
+		if code := <-done; code != c.code {
+			t.Errorf("%s: the error is %q, not %q", c.setting, code, c.code)
+		}
+		waitUntil(t, "all is built, or undone", func() bool { return count(t, node, "SELECT count(*) FROM ssmr.jobs") == 0 })
+		if left := count(t, node, "SELECT count(*) FROM pg_class WHERE relname = 'built'"); left != c.left {
+			t.Fatalf("%s: %d indexes are there", c.setting, left)
+		}
+	}
 }

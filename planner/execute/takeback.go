@@ -1,0 +1,113 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// addition is what a statement has added to a table, or is to check of it.
+type addition struct {
+	table object.OID
+	made  map[object.OID]bool // indexes and foreign keys
+	// checked were there before. They go with a failure only while nobody has completed their first build.
+	checked []object.OID
+	notNull []int // columns
+}
+
+// without is a table that has lost the addition; nil where it has nothing of it.
+func (a *addition) without(t *catalog.Table) *catalog.Table {
+	goes := func(id object.OID, building bool) bool {
+		return a.made[id] || building && slices.Contains(a.checked, id)
+	}
+	next := *t
+	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return goes(x.OID, x.Building) })
+	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return goes(k.OID, k.Building) })
+	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
+		return nil
+	}
+	next.Columns = slices.Clone(t.Columns)
+	for _, i := range a.notNull {
+		next.Columns[i].NotNull = slices.Contains(t.PrimaryKey, i)
+	}
+	return &next
+}
+
+// takeBack removes what a failed statement has added to a table, whatever others have changed of it since. It waits for those who
+// use the table only as long as the statement may. Where a transaction holds the table, or the oracle does not answer, the
+// executor goes on behind the statement.
+func (e *Execution) takeBack(ctx context.Context, a *addition, failure error) {
+	x := e.x
+	if t := e.catalog().TableByOID(a.table); t != nil && a.without(t) != nil && !errors.Is(failure, ErrLockTimeout) {
+		if release, err := e.exclusive(ctx, []*catalog.Table{t}); err == nil {
+			defer release()
+		}
+	}
+	for range x.cfg.MaxRounds {
+		err := x.remove(context.WithoutCancel(ctx), a)
+		if err == nil {
+			return
+		}
+		if !notExecuted(err) {
+			break
+		}
+	}
+	x.behind.start(func(ctx context.Context) {
+		var lost error
+		defer x.caught(&lost)
+		for sleep(ctx, buildPause) == nil && x.remove(ctx, a) != nil {
+		}
+	})
+}
+
+// remove is one try of takeBack.
+func (x *Executor) remove(ctx context.Context, a *addition) error {
+	if err := x.deps.Catalog.Refresh(ctx); err != nil {
+		return err
+	}
+	t := x.deps.Catalog.Catalog().TableByOID(a.table)
+	if t == nil {
+		return nil
+	}
+	next := a.without(t)
+	switch {
+	case next == nil:
+		return nil
+	case !t.Holder.IsZero():
+		return errSchemaChanged()
+	}
+	_, err := x.deps.Schema.AlterTable(ctx, replacing(t, next))
+	return err
+}
+
+// replacing is the change that puts one descriptor in the place of another.
+func replacing(t, next *catalog.Table) catalog.Change {
+	return catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: next}
+}
+
+// background runs what outlasts its statement, until the executor is closed.
+type background struct {
+	ctx     context.Context
+	stop    context.CancelFunc
+	mu      sync.Mutex // keeps start and close apart
+	running sync.WaitGroup
+}
+
+func (b *background) start(run func(context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() == nil {
+		b.running.Go(func() { run(b.ctx) })
+	}
+}
+
+func (b *background) close() {
+	b.mu.Lock()
+	b.stop()
+	b.mu.Unlock()
+	b.running.Wait()
+}
