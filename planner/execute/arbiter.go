@@ -98,6 +98,11 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		if a.there, err = in.e.find(ctx, a.of, a.rowColumns(), ids, command.ForUpdate); err != nil {
 			return nil, err
 		}
+		if x.Building {
+			if err := a.searchRows(ctx, in.e, in.made); err != nil {
+				return nil, err
+			}
+		}
 		list = append(list, a)
 	}
 	return list, nil

@@ -271,3 +271,41 @@ func TestBuildMeetsDeadlock(t *testing.T) {
 func TestChangeMeetsDeadlock(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) { b.buildGivingWay(t, func(string) bool { return true }) })
 }
+
+// TestConflictBesideBuild has ON CONFLICT meet rows that have no entries yet: they are in its way all the same.
+func TestConflictBesideBuild(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.must(nil, "CREATE TABLE c (id int PRIMARY KEY, n int, m int)")
+		for _, c := range []struct {
+			add, conflict string
+			tag           string
+		}{
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "DO NOTHING", "INSERT 0 2"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "ON CONSTRAINT u DO UPDATE SET m = 7", "INSERT 0 3"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE (n)", "ON CONSTRAINT u DO UPDATE SET id = excluded.id", "INSERT 0 3"},
+			{"ALTER TABLE c ADD CONSTRAINT u UNIQUE NULLS NOT DISTINCT (m, n)", "DO NOTHING", "INSERT 0 1"},
+			{"CREATE UNIQUE INDEX u ON c ((6 / n)) WHERE n * n > 0", "DO NOTHING", "INSERT 0 2"},
+		} {
+			for _, committed := range []bool{false, true} {
+				b.must(nil, "DELETE FROM c")
+				b.must(nil, "INSERT INTO c VALUES (1, 0, 1), (2, 2, 1), (3, 3, NULL), (4, NULL, NULL)")
+				var changed atomic.Bool
+				b.w.SetHook(func(step string, _ object.PartitionID) error {
+					if step == "transact" && changed.CompareAndSwap(false, true) {
+						tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: committed})
+						_, tag, err := b.in(tx, "INSERT INTO c VALUES (7, 3, NULL), (8, 6, 1), (9, NULL, NULL) ON CONFLICT "+c.conflict)
+						if err != nil || tag != c.tag {
+							t.Errorf("%v: %s, %v", c, tag, err)
+						}
+						b.commit(tx)
+					}
+					return nil
+				})
+				b.must(nil, c.add)
+				b.w.SetHook(nil)
+				b.must(nil, "ALTER TABLE c DROP CONSTRAINT IF EXISTS u")
+				b.must(nil, "DROP INDEX IF EXISTS u")
+			}
+		}
+	})
+}

@@ -1,0 +1,98 @@
+package execute
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// searchRows looks in the table for the keys that have no entries: while the index is built, rows that were there before may
+// have them. The entries are locked, so no row gets or loses these keys meanwhile.
+func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Created) error {
+	wanted := make(map[object.ID][]datum.Datum)
+	for i, id := range a.ids {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
+		if id != "" && a.there[id] == nil {
+			var err error
+			if _, wanted[id], err = a.heldEntry(ctx, e, made[i].Values); err != nil {
+				return err
+			}
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	where, err := a.mayHave(ctx, wanted)
+	if err != nil {
+		return err
+	}
+	scan := &plan.Scan{Table: a.table, Program: plan.Program{Program: keyAnd(a.table, a.index.Reads)}}
+	planner := optimize.Planner{Folder: &expr.Folder{Interrupt: ctx}}
+	if scan.Access, err = planner.Restrict(&scan.Program, a.table, nil, where); err != nil {
+		return err
+	}
+	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodeProgram(&scan.Program.Program)
+	sub := e.step(ctx, e.tx)
+	defer sub.Close()
+	rows, err := sub.openScan(scan)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		row, ok, err := rows.Next(ctx)
+		if err != nil || !ok {
+			return err
+		}
+		id, values, err := a.entry(&e.env, widened(a.table, a.index.Reads, row))
+		if err != nil {
+			return err
+		}
+		if wanted[id] != nil {
+			a.there[id] = values
+		}
+	}
+}
+
+// mayHave is a condition that holds for the rows of some entries, and for few others.
+func (n *entries) mayHave(ctx context.Context, wanted map[object.ID][]datum.Datum) (expr.Expr, error) {
+	terms := make([]expr.Expr, len(n.keys))
+	for i, key := range n.keys {
+		var err error
+		if terms[i], err = oneOf(ctx, key, wanted, i); err != nil {
+			return nil, err
+		}
+	}
+	all, err := expr.NewAnd(terms...)
+	if err != nil || n.where == nil {
+		return all, err
+	}
+	return expr.NewCase(nil, []expr.When{{Cond: n.where, Then: all}}, expr.NewBool(false)) // the keys of other rows may fail
+}
+
+// oneOf is the condition that a key is value i of one of some entries, which may be NULL.
+func oneOf(ctx context.Context, key expr.Expr, wanted map[object.ID][]datum.Datum, i int) (expr.Expr, error) {
+	list, null := make([]expr.Expr, 0, len(wanted)), false
+	for _, values := range wanted {
+		if err := look(ctx, len(list)); err != nil {
+			return nil, err
+		}
+		list, null = append(list, expr.NewConst(values[i], key.Type().WithMod(-1))), null || values[i].IsNull()
+	}
+	in, err := expr.NewIn(ctx, key, list, false)
+	if err != nil || !null {
+		return in, err
+	}
+	isNull, err := expr.NewIsNull(key, false)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewOr(in, isNull)
+}
