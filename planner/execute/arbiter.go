@@ -22,7 +22,7 @@ type arbiter struct {
 // must be free then, unless that is an arbiter, too.
 func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 	arbiters, err := in.arbiters(ctx, c)
-	if err != nil || len(arbiters) == 0 || len(in.made) == 0 {
+	if err != nil || len(in.made) == 0 {
 		return err
 	}
 	ids := make([]object.ID, len(in.made))
@@ -35,12 +35,19 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 	}
 	kept, changed := in.made[:0], make(map[object.ID]bool)
 	for i, row := range in.made {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
+		taken := keys[row.ID] != nil || changed[row.ID]
+		if taken && in.n.AnyKey {
+			continue
+		}
 		conflict, err := conflicting(arbiters, i)
 		if err != nil {
 			return err
 		}
-		switch taken := keys[row.ID] != nil; {
-		case conflict != "" && in.n.Conflict == command.ConflictSkips, taken && in.n.AnyKey:
+		switch {
+		case conflict != "" && in.n.Conflict == command.ConflictSkips:
 			continue
 		case conflict != "" && changed[conflict]:
 			return command.UpdatedTwice()
@@ -67,11 +74,8 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 // arbiters looks up the entries that the rows would have in the indexes that ON CONFLICT is about, and
 // locks them.
 func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbiter, err error) {
-	if in.n.Arbiter == nil && !in.n.AnyKey {
-		return nil, nil
-	}
 	for _, x := range c.indexes {
-		if !x.Unique || !in.n.AnyKey && x.OID != in.n.Arbiter.OID {
+		if !in.n.Arbitrates(x) {
 			continue
 		}
 		if x.InGroup {

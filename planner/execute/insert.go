@@ -31,6 +31,8 @@ type insertion struct {
 	values    []datum.Datum // of the last row, unless wide
 	chosen    []choice      // by rank; nil: the policy was not asked
 	notice    string        // why the fall-back has chosen
+	// arbitrated says that ON CONFLICT is about unique indexes. Rows may have the same key until it is known which are new.
+	arbitrated bool
 	// former has, by rank, what rows were that get other keys; nil: they are new.
 	former []formerRow
 	// together has, by group, the rank of the row that the policy is asked about for all of it.
@@ -61,6 +63,7 @@ func (in *insertion) insertRows(ctx context.Context) error {
 		return v, err
 	}
 	c := e.constraintsOf(n.Table, command.Create, n.Program.Set)
+	in.arbitrated = c != nil && slices.ContainsFunc(c.indexes, n.Arbitrates)
 	in.wide = !n.Table.Placement.Static || e.traces() || c != nil || n.Updates != nil
 	if in.mayLoad(c); in.loading != nil {
 		defer in.loading.close()
@@ -77,7 +80,7 @@ func (in *insertion) insertRows(ctx context.Context) error {
 			return err
 		}
 	}
-	if c != nil {
+	if in.arbitrated {
 		if err := in.arbitrate(ctx, c); err != nil {
 			return err
 		}
@@ -285,7 +288,7 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	if err != nil {
 		return err
 	}
-	if !in.loading.findsRepeated() && in.repeated(c.ID) {
+	if !in.arbitrated && !in.loading.findsRepeated() && in.repeated(c.ID) {
 		switch in.n.Conflict {
 		case command.ConflictSkips:
 			return nil

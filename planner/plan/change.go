@@ -43,6 +43,11 @@ type Insert struct {
 	newKeys bool
 }
 
+// Arbitrates reports whether Conflict is about an index.
+func (n *Insert) Arbitrates(x *catalog.Index) bool {
+	return x.Unique && (n.AnyKey || n.Arbiter != nil && x.OID == n.Arbiter.OID)
+}
+
 // Created is a row that Insert.Build has made.
 type Created struct {
 	ID     object.ID

@@ -28,3 +28,17 @@ INSERT INTO member VALUES (8, 'j@x', 8, false, 'open') ON CONFLICT (id, team) WH
 INSERT INTO member VALUES (8, 'k@x', 8, false, 'open') ON CONFLICT (id, team) WHERE state = 'shut' DO NOTHING;
 SELECT * FROM member ORDER BY id;
 DROP TABLE member;
+
+-- Rows of one statement with the same primary key, where another key decides which of them are new.
+CREATE TABLE twice (id int PRIMARY KEY, u int UNIQUE, v int);
+INSERT INTO twice VALUES (1, 1, 0), (2, 2, 0);
+INSERT INTO twice VALUES (5, 1, 0), (5, 9, 0), (5, 10, 0) ON CONFLICT DO NOTHING RETURNING *;
+INSERT INTO twice VALUES (6, 10, 0), (6, 11, 0) ON CONFLICT (u) DO NOTHING RETURNING *;
+INSERT INTO twice VALUES (7, 1, 0), (7, 2, 0) ON CONFLICT (u) DO UPDATE SET v = 1 RETURNING *;
+INSERT INTO twice VALUES (7, 1, 0), (7, 7, 0) ON CONFLICT (u) DO UPDATE SET v = 2 RETURNING *;
+INSERT INTO twice VALUES (8, 20, 0), (8, 21, 0) ON CONFLICT (u) DO UPDATE SET v = 1 RETURNING *;
+INSERT INTO twice VALUES (8, 20, 0), (8, 20, 0) ON CONFLICT (u) DO UPDATE SET v = 1 RETURNING *;
+INSERT INTO twice VALUES (8, 20, 0), (8, 20, 0) ON CONFLICT (u) DO NOTHING RETURNING *;
+INSERT INTO twice VALUES (9, NULL, 0), (9, NULL, 1) ON CONFLICT (u) DO NOTHING RETURNING *;
+SELECT * FROM twice ORDER BY id;
+DROP TABLE twice;
