@@ -2,6 +2,7 @@ package planner
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -22,7 +23,7 @@ func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) er
 			return err
 		}
 		for _, k := range found {
-			if !k.deferrable {
+			if !k.deferrable && st.Deferred {
 				return pgerror.New(pgerror.WrongObjectType, "constraint \"%s\" is not deferrable", n.Name)
 			}
 			keys = append(keys, k.oid)
@@ -55,6 +56,11 @@ func (s *Session) constraintsNamed(n ast.TableName) (list []namedConstraint, err
 		for _, t := range snap.Tables {
 			if t.Schema == schema {
 				list = append(list, constraintsOf(t, n.Name)...)
+			}
+		}
+		for _, d := range snap.Definitions {
+			if d.Domain != nil && d.Schema == schema && slices.ContainsFunc(d.Domain.Checks, func(c catalog.Check) bool { return c.Name == n.Name }) {
+				list = append(list, namedConstraint{})
 			}
 		}
 		if len(list) > 0 {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -23,9 +22,6 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 		}
 		for i := range n.table.Indexes {
 			if x := &n.table.Indexes[i]; x.Constraint && x.Name == c.Constraint {
-				if x.Deferrable {
-					return deferrableArbiter(n.table, x)
-				}
 				p.Arbiter = x
 				n.target.need(privilege.Select, x.Columns()...)
 				return nil
@@ -41,11 +37,6 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 		if c.Update {
 			return pgerror.New(pgerror.SyntaxError, "ON CONFLICT DO UPDATE requires inference specification or constraint name").
 				WithHint("For example, ON CONFLICT (column_name).").At(c.Position())
-		}
-		for i := range n.table.Indexes {
-			if x := &n.table.Indexes[i]; x.Deferrable {
-				return deferrableArbiter(n.table, x)
-			}
 		}
 		p.AnyKey = true
 		return nil
@@ -103,8 +94,8 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 		if p.Arbiter, ok = n.table.UniqueKey(columns); ok {
 			return nil
 		}
-		if x := n.table.DeferrableKey(columns); x != nil {
-			return deferrableArbiter(n.table, x)
+		if p.Arbiter = n.table.DeferrableKey(columns); p.Arbiter != nil {
+			return nil
 		}
 	}
 	for i := range n.table.Indexes {
@@ -123,12 +114,6 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 		return noArbiter()
 	}
 	return nil
-}
-
-// deferrableArbiter refuses a constraint that two rows may break until COMMIT.
-func deferrableArbiter(t *catalog.Table, x *catalog.Index) error {
-	return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, t, x.Name,
-		"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
 }
 
 func noArbiter() error {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -78,14 +79,17 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		if !in.n.Arbitrates(x) {
 			continue
 		}
+		a := &arbiter{ids: make([]object.ID, len(in.made))}
+		if a.entries, err = newEntries(c.table, x); err != nil {
+			return nil, err
+		}
+		if x.Deferrable { // no row gets past it
+			return append(list, a), nil
+		}
 		if x.InGroup {
 			if err := in.placeGroups(ctx); err != nil {
 				return nil, err
 			}
-		}
-		a := &arbiter{ids: make([]object.ID, len(in.made))}
-		if a.entries, err = newEntries(c.table, x); err != nil {
-			return nil, err
 		}
 		var ids []object.ID
 		for i := range in.made {
@@ -128,9 +132,14 @@ func (in *insertion) placeGroups(ctx context.Context) error {
 	return in.place(ctx)
 }
 
-// conflicting is the row that an arbiter finds in the way of row i; empty if there is none.
+// conflicting is the row that an arbiter finds in the way of row i; empty if there is none. As in PostgreSQL, a constraint that
+// two rows may break until COMMIT is refused only when it has to be asked.
 func conflicting(arbiters []*arbiter, i int) (object.ID, error) {
 	for _, a := range arbiters {
+		if a.index.Deferrable {
+			return "", command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, a.table, a.index.Name,
+				"ON CONFLICT does not support deferrable unique constraints/exclusion constraints as arbiters")
+		}
 		if id := a.ids[i]; id != "" && a.there[id] != nil {
 			return a.rowOf(a.there[id])
 		}

@@ -108,3 +108,25 @@ BEGIN;
 INSERT INTO p VALUES (2, 1);
 COMMIT;
 DROP TABLE c, d, k, nn, nc, p;
+
+-- What is not deferrable can be said to be immediate.
+CREATE DOMAIN df_positive AS int CONSTRAINT df_domain CHECK (VALUE > 0);
+CREATE TABLE df_mixed (id int PRIMARY KEY, a int CONSTRAINT df_a UNIQUE, b int CONSTRAINT df_b UNIQUE DEFERRABLE INITIALLY DEFERRED, c int CONSTRAINT df_c CHECK (c > 0));
+INSERT INTO df_mixed VALUES (1, 1, 1, 1);
+BEGIN;
+INSERT INTO df_mixed VALUES (2, 2, 1, 1);
+SET CONSTRAINTS df_a, df_c, df_mixed_pkey, df_domain IMMEDIATE;
+SET CONSTRAINTS df_a, df_b IMMEDIATE;
+ROLLBACK;
+BEGIN;
+SET CONSTRAINTS df_b, df_domain DEFERRED;
+ROLLBACK;
+-- A deferrable constraint is refused as an arbiter when a row gets as far as to it.
+INSERT INTO df_mixed VALUES (1, 2, 2, 1), (2, 1, 2, 1) ON CONFLICT DO NOTHING;
+INSERT INTO df_mixed VALUES (1, 2, 2, 1), (2, 2, 2, 1) ON CONFLICT DO NOTHING;
+INSERT INTO df_mixed VALUES (2, 2, NULL, 1) ON CONFLICT (b) DO UPDATE SET c = 2;
+INSERT INTO df_mixed VALUES (1, 1, 1, 1) ON CONFLICT ON CONSTRAINT df_b DO NOTHING;
+INSERT INTO df_mixed SELECT 2, 2, 2, 1 WHERE false ON CONFLICT DO NOTHING;
+INSERT INTO df_mixed SELECT 2, 2, 2, 1 WHERE false ON CONFLICT (b) DO NOTHING;
+DROP TABLE df_mixed;
+DROP DOMAIN df_positive;
