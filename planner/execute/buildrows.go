@@ -310,16 +310,13 @@ func (b *building) checkSeen(ctx context.Context, e *Execution, k *catalog.Forei
 		return err
 	}
 	searched := make(map[string]bool)
-	for i := range rows {
-		values, whole := valuesOf(rows[i].values, k.Columns)
-		switch key := string(datum.AppendTuple(nil, values)); {
-		case !whole:
-			err = e.matchFull(b.table, k, rows[i].values)
-		case !searched[key]:
-			searched[key], err = true, e.refuseOrphans(ctx, b.table, k, values, false)
-		}
-		if err != nil {
-			return err
+	for _, c := range changes {
+		key := referenceOf(c, k)
+		if text := string(datum.AppendTuple(nil, key.values)); key.values != nil && !searched[text] {
+			searched[text] = true
+			if err := e.refuseOrphans(ctx, b.table, k, key); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

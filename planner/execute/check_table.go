@@ -244,15 +244,15 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 		ids := make([]object.ID, len(rows))
 		orphan := make([]bool, len(rows))
 		for i, row := range rows {
-			values, ok := valuesOf(row, p.key.Columns)
-			if !ok {
+			key := referenceOf(rowChange{new: row}, p.key)
+			if key.values == nil {
 				continue
 			}
 			var err error
-			if ids[i], ok, err = p.id(values); err != nil {
+			if ids[i], err = p.id(key); err != nil {
 				return err
 			}
-			orphan[i] = !ok
+			orphan[i] = ids[i] == ""
 		}
 		there, err := c.e.findInSnapshot(ctx, p.in, nil, ids)
 		if err != nil {

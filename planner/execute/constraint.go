@@ -64,8 +64,8 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 	// Entries name rows by their keys.
 	rekeys := slices.ContainsFunc(set, func(s command.Assignment) bool { return slices.Contains(t.PrimaryKey, s.Column) })
 	used := make(map[int]bool)
-	touches := func(columns []int) bool {
-		hit := kind != command.Update || slices.ContainsFunc(set, func(s command.Assignment) bool { return slices.Contains(columns, s.Column) })
+	touches := func(columns []int, always bool) bool {
+		hit := always || kind != command.Update || slices.ContainsFunc(set, func(s command.Assignment) bool { return slices.Contains(columns, s.Column) })
 		for _, c := range columns {
 			used[c] = used[c] || hit
 		}
@@ -73,19 +73,20 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 	}
 	c := &constraints{table: t}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Entries != 0 && (touches(x.Reads) || rekeys) {
+		if x := &t.Indexes[i]; x.Entries != 0 && touches(x.Reads, rekeys) {
 			c.indexes = append(c.indexes, x)
 		}
 	}
 	triggers := !t.TriggersDisabled && !e.settings.NoTriggers
 	for i := range t.ForeignKeys {
-		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns) {
+		// A row that mixes NULLs with values cannot be updated at all, as in PostgreSQL.
+		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
 			c.keys = append(c.keys, k)
 		}
 	}
 	if triggers && len(t.Referrers) > 0 && (kind != command.Create || len(set) > 0) {
 		for _, r := range e.catalog().Referrers(t) {
-			if touches(r.Key.To) {
+			if touches(r.Key.To, false) {
 				c.referrers = append(c.referrers, r)
 			}
 		}
@@ -233,14 +234,12 @@ func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalo
 			return err
 		}
 		var err error
-		switch values, ok := valuesOf(change.new, k.Columns); {
-		case !ok:
-			err = e.matchFull(t, k, change.new)
-		case change.keeps(k.Columns, values):
+		switch key := referenceOf(change, k); {
+		case key.values == nil:
 		case defers:
-			err = e.deferKey(ctx, t, k, values, false)
+			err = e.deferKey(ctx, t, k, key)
 		default:
-			err = e.refuseOrphans(ctx, t, k, values, false)
+			err = e.refuseOrphans(ctx, t, k, key)
 		}
 		if err != nil {
 			return err

@@ -83,13 +83,13 @@ func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint 
 	return t.keep(ctx)
 }
 
-// deferKey is later of the values of a foreign key; lost says that a parent had them.
-func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, values []datum.Datum, lost bool) error {
-	tuple, err := datum.AppendTupleLong(ctx, nil, values)
+// deferKey is later of the values of a foreign key.
+func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
+	tuple, err := datum.AppendTupleLong(ctx, nil, key.values)
 	if err != nil {
 		return interrupted(ctx, err)
 	}
-	return e.later(ctx, child, k.OID, deferredKey{values: string(tuple), lost: lost})
+	return e.later(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.lost})
 }
 
 // SetConstraints is SET CONSTRAINTS: of some constraints, or of all where keys is nil. Those that are not
@@ -240,41 +240,37 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 		return err
 	}
 	defer e.Close()
-	rows, width := make([]rowChange, len(keys)), slices.Max(k.Columns)+1
-	if err := e.held.Add(ctx, int64(len(rows)*width)*datum.SlotBytes); err != nil {
+	if err := e.held.Add(ctx, int64(len(keys)*len(k.Columns))*datum.SlotBytes); err != nil {
 		return e.toClient(err)
 	}
+	list := make([]reference, len(keys))
 	for i, key := range keys {
 		values, err := datum.DecodeTupleLong(ctx, []byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
 			return interrupted(ctx, internalError("a deferred key: %v", err))
 		}
-		rows[i].new = make([]datum.Datum, width)
-		for n, c := range k.Columns {
-			rows[i].new[c] = values[n]
-		}
+		list[i] = reference{values, key.lost}
 	}
-	err = e.findParents(ctx, child, k, rows)
-	if !withoutParent(err) {
+	orphan, err := e.lockParents(ctx, child, k, len(list), func(i int) reference { return list[i] })
+	if orphan < 0 || err != nil {
 		return e.toClient(err)
 	}
-	for i, key := range keys {
-		values, _ := valuesOf(rows[i].new, k.Columns)
-		if err := e.refuseOrphans(ctx, child, k, values, key.lost); err != nil {
+	for _, key := range list {
+		if err := e.refuseOrphans(ctx, child, k, key); err != nil {
 			return e.toClient(err)
 		}
 	}
 	return nil
 }
 
-// refuseOrphans fails if rows refer to a key that no parent has; lost says that one had it. The parent is looked for first: that is
+// refuseOrphans fails if rows refer to a key that no parent has. The parent is looked for first: that is
 // cheap, and rows that went with it are gone then.
-func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, values []datum.Datum, lost bool) error {
-	if err := e.findParent(ctx, child, k, values); !withoutParent(err) {
+func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
+	if has, err := e.hasParent(ctx, child, k, key); has || err != nil {
 		return err
 	}
 	parent := e.catalog().TableByOID(k.Parent)
-	return e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: values, never: !lost})
+	return e.followParent(ctx, parent, catalog.Referrer{Table: child, Key: k}, catalog.NoAction, lostKey{old: key.values, never: !key.lost})
 }
 
 func withoutParent(err error) bool {

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 
@@ -46,83 +47,87 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 	return &parents{k, parent, parent, parent.PrimaryKey}, nil
 }
 
-// id is the object that says that there is a parent with some values, in the order of the foreign key; false where there can
-// be none.
-func (p *parents) id(values []datum.Datum) (object.ID, bool, error) {
+// id is the object that says that a key has a parent; empty where it can have none.
+func (p *parents) id(key reference) (object.ID, error) {
 	ordered := make([]datum.Datum, len(p.columns))
 	for n, column := range p.columns {
-		v, exact := plan.Exact(values[slices.Index(p.key.To, column)], p.table.Columns[column].Type)
+		v, exact := plan.Exact(key.values[slices.Index(p.key.To, column)], p.table.Columns[column].Type)
 		if !exact {
-			return "", false, nil
+			return "", nil
 		}
 		ordered[n] = v
 	}
-	id, err := plan.KeyOf(p.in, ordered)
-	return id, true, err
+	return plan.KeyOf(p.in, ordered)
 }
 
-// findParents sees to it that the rows that a foreign key refers to exist, and stay: others can change
-// them, but neither delete them nor give them other keys before this transaction ends.
+// reference is a key that rows may refer to, in the order of the foreign key.
+type reference struct {
+	values []datum.Datum // nil: there is nothing to check. Where one is NULL there is no parent.
+	lost   bool          // a parent has had it: the values have the types of the parent's columns, not of the referring ones
+}
+
+// referenceOf is what a change makes a row refer to. A key with NULLs refers to nothing, unless MATCH FULL forbids to mix them with values.
+func referenceOf(c rowChange, k *catalog.ForeignKey) reference {
+	if values, whole := valuesOf(c.new, k.Columns); whole && !c.keeps(k.Columns, values) {
+		return reference{values: values}
+	} else if whole || c.new == nil || !k.MatchFull || !slices.ContainsFunc(k.Columns, func(i int) bool { return !c.new[i].IsNull() }) {
+		return reference{}
+	}
+	values := make([]datum.Datum, len(k.Columns))
+	for i, column := range k.Columns {
+		values[i] = c.new[column]
+	}
+	return reference{values: values}
+}
+
+func hasNull(values []datum.Datum) bool {
+	return slices.ContainsFunc(values, func(v datum.Datum) bool { return v.IsNull() })
+}
+
+// findParents sees to it that the rows that a foreign key refers to exist, and stay.
 func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []rowChange) error {
+	orphan, err := e.lockParents(ctx, t, k, len(changes), func(i int) reference { return referenceOf(changes[i], k) })
+	if orphan < 0 || err != nil {
+		return err
+	}
+	return e.errNoParent(t, k, referenceOf(changes[orphan], k).values)
+}
+
+// hasParent is lockParents of one key.
+func (e *Execution) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key reference) (bool, error) {
+	orphan, err := e.lockParents(ctx, t, k, 1, func(int) reference { return key })
+	return orphan < 0, err
+}
+
+// lockParents looks for the parents of n keys, and returns the first key that has none, or -1. Others can change the parents, but
+// neither delete them nor give them other keys before this transaction ends.
+func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) reference) (orphan int, err error) {
 	p, err := e.parentsOf(t, k)
 	if p == nil || err != nil {
-		return err
+		return -1, err
 	}
 	if err := e.tx.reach(ctx, p.table); err != nil {
-		return err
+		return -1, err
 	}
-	ids := make([]object.ID, len(changes))
-	wanted := make([]object.ID, 0, len(changes))
-	for i, c := range changes {
+	ids, wanted := make([]object.ID, n), make([]object.ID, 0, n)
+	for i := range n {
 		if err := look(ctx, i); err != nil {
-			return err
+			return -1, err
 		}
-		values, ok := valuesOf(c.new, k.Columns)
-		if !ok {
-			if err := e.matchFull(t, k, c.new); err != nil {
-				return err
-			}
-		}
-		if !ok || c.keeps(k.Columns, values) {
+		r := key(i)
+		if r.values == nil {
 			continue
 		}
-		if ids[i], ok, err = p.id(values); err != nil {
-			return err
-		} else if !ok {
-			return e.errNoParent(t, k, p.table, values)
+		if ids[i], err = p.id(r); ids[i] == "" || err != nil {
+			return i, err
 		}
 		wanted = append(wanted, ids[i])
 	}
 	there, err := e.find(ctx, p.in, nil, wanted, command.ForKeyShare)
 	if err != nil {
-		return err
+		return -1, err
 	}
-	for i, c := range changes {
-		if ids[i] != "" && there[ids[i]] == nil {
-			values, _ := valuesOf(c.new, k.Columns)
-			return e.errNoParent(t, k, p.table, values)
-		}
-	}
-	return nil
-}
-
-// findParent is findParents for the values of a foreign key, in its order.
-func (e *Execution) findParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) error {
-	row := make([]datum.Datum, slices.Max(k.Columns)+1)
-	for i, c := range k.Columns {
-		row[c] = values[i]
-	}
-	return e.findParents(ctx, t, k, []rowChange{{new: row}})
-}
-
-// matchFull refuses a row of which a foreign key with MATCH FULL has some values and not all. It does so at once, also
-// where the foreign key is deferred.
-func (e *Execution) matchFull(t *catalog.Table, k *catalog.ForeignKey, row []datum.Datum) error {
-	if !k.MatchFull || row == nil || !slices.ContainsFunc(k.Columns, func(c int) bool { return !row[c].IsNull() }) {
-		return nil
-	}
-	return e.errForeignKey(t, k, "insert or update on table %q violates foreign key constraint %q", t.Name, k.Name).
-		WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
+	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && there[id] == nil }), nil
 }
 
 // valuesOf are the values of some columns of a row; false where there is no row, or one of them is NULL.
@@ -139,8 +144,12 @@ func valuesOf(row []datum.Datum, columns []int) ([]datum.Datum, bool) {
 	return values, true
 }
 
-func (e *Execution) errNoParent(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, values []datum.Datum) *pgerror.Error {
+func (e *Execution) errNoParent(t *catalog.Table, k *catalog.ForeignKey, values []datum.Datum) error {
 	failed := e.errForeignKey(t, k, "insert or update on table %q violates foreign key constraint %q", t.Name, k.Name)
+	if hasNull(values) {
+		return failed.WithDetail("MATCH FULL does not allow mixing of null and nonnull key values.")
+	}
+	parent := cmp.Or(e.catalog().TableByOID(k.Parent), t)
 	failed.Detail = e.keyDetail(t, k.Columns, values) + " is not present in table \"" + parent.Name + "\"."
 	return failed
 }
@@ -193,7 +202,7 @@ func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refus
 			switch {
 			case refuses != (action <= catalog.Restrict):
 			case action == catalog.NoAction && e.defersKey(r.Key):
-				err = e.deferKey(ctx, r.Table, r.Key, lost.old, true)
+				err = e.deferKey(ctx, r.Table, r.Key, reference{lost.old, true})
 			default:
 				err = e.followParent(ctx, rows.of.table, r, action, lost)
 			}
@@ -221,9 +230,9 @@ func (e *Execution) vacantFirst(ctx context.Context, r catalog.Referrer, list []
 		if err := look(ctx, i); err != nil {
 			return nil, err
 		}
-		old, _, err := p.id(lost.old)
-		if err == nil && lost.new != nil && !slices.ContainsFunc(lost.new, func(v datum.Datum) bool { return v.IsNull() }) {
-			to[i], _, err = p.id(lost.new)
+		old, err := p.id(reference{lost.old, true})
+		if err == nil && lost.new != nil {
+			to[i], err = p.id(reference{lost.new, true})
 		}
 		if err == nil {
 			err = e.held.Add(ctx, createdBytes+int64(len(old)+len(to[i])))
@@ -287,28 +296,37 @@ func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
 	return list
 }
 
+// referredBy is the condition that a row refers to the key, whose values are the first parameters.
+func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Expr, error) {
+	terms := make([]expr.Expr, len(r.Key.Columns))
+	for i, c := range r.Key.Columns {
+		var err error
+		switch column := expr.NewColumn(c, r.Table.Columns[c].Type, r.Table.Columns[c].Name); {
+		case k.old[i].IsNull():
+			terms[i], err = expr.NewIsNull(column, false)
+		case k.never:
+			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, column.Type()))
+		default:
+			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, parent.Columns[r.Key.To[i]].Type))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return expr.NewAnd(terms...)
+}
+
 // followParent does what a foreign key says of the rows that refer to one key.
 func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey) error {
 	sub := e.step(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)
 	sub.cascades = true
-	child, columns := r.Table, r.Key.Columns
+	child := r.Table
 	if err := e.tx.reach(ctx, child); err != nil {
 		return err
 	}
-	terms := make([]expr.Expr, len(columns))
-	for i, c := range columns {
-		var err error
-		value := expr.NewParam(i, parent.Columns[r.Key.To[i]].Type)
-		if lost.never {
-			value = expr.NewParam(i, child.Columns[c].Type)
-		}
-		if terms[i], err = expr.NewOperator("=", expr.NewColumn(c, child.Columns[c].Type, child.Columns[c].Name), value); err != nil {
-			return err
-		}
-	}
-	where, err := expr.NewAnd(terms...)
+	where, err := lost.referredBy(parent, r)
 	if err != nil {
 		return err
 	}
@@ -412,12 +430,12 @@ func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, 
 		return err
 	}
 	if action == catalog.NoAction {
-		if err := e.findParent(ctx, r.Table, r.Key, lost.old); !withoutParent(err) {
+		if has, err := e.hasParent(ctx, r.Table, r.Key, reference{lost.old, !lost.never}); has || err != nil {
 			return err
 		}
 	}
 	if lost.never {
-		return e.errNoParent(r.Table, r.Key, parent, lost.old)
+		return e.errNoParent(r.Table, r.Key, lost.old)
 	}
 	failed := e.errForeignKey(r.Table, r.Key,
 		"update or delete on table %q violates foreign key constraint %q on table %q", parent.Name, r.Key.Name, r.Table.Name)
