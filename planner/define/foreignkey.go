@@ -104,10 +104,9 @@ func (d *definer) sets(k *catalog.ForeignKey, names []ast.Ident) error {
 	return pgerror.New(pgerror.SyntaxError, "invalid ON %s action for foreign key constraint containing generated column", clause)
 }
 
-// refers refuses a foreign key whose column has values that the parent's cannot be looked up by. What is not an
-// integer is not compared with a key of integers, as PostgreSQL has it.
+// refers refuses a foreign key whose column has values that the parent's cannot be looked up by.
 func refers(key string, parent, child *catalog.Column) error {
-	if plan.Comparable(parent.Type, child.Type) && (!parent.Type.IsInteger() || child.Type.IsInteger()) {
+	if plan.Referable(child.Type, parent.Type) {
 		return nil
 	}
 	return pgerror.New(pgerror.DatatypeMismatch, "foreign key constraint %q cannot be implemented", key).

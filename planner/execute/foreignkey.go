@@ -23,6 +23,8 @@ type parents struct {
 	table   *catalog.Table
 	in      *catalog.Table // that they are found in: table, or the entries of a unique index of it
 	columns []int          // of table, which name them there
+	casts   []expr.Expr    // by column of the foreign key, over its values; nil: plan.Exact is enough
+	env     *expr.Env
 }
 
 // parentsOf finds them; nil: the constraint has ended with the table.
@@ -34,30 +36,54 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 		}
 	}
 	x, ok := parent.UniqueKey(k.To)
-	switch {
-	case !ok:
+	if !ok {
 		return nil, internalError("foreign key %q refers to what is not unique", k.Name)
-	case x != nil:
-		columns := parent.EntryKeys(x)
-		for i, at := range columns {
-			columns[i] = x.Keys[at].Column
-		}
-		return &parents{k, parent, parent.EntryTable(x), columns}, nil
 	}
-	return &parents{k, parent, parent, parent.PrimaryKey}, nil
+	p := &parents{key: k, table: parent, in: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &e.env}
+	if x != nil {
+		p.in, p.columns = parent.EntryTable(x), parent.EntryKeys(x)
+		for i, at := range p.columns {
+			p.columns[i] = x.Keys[at].Column
+		}
+	}
+	for i, c := range k.Columns {
+		if from, to := &t.Columns[c], parent.Columns[k.To[i]].Type; !plan.Comparable(to, from.Type) {
+			var err error
+			if p.casts[i], err = plan.ReferredKey(expr.NewColumn(i, from.Type, from.Name), to); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return p, nil
 }
 
 // id is the object that says that a key has a parent; empty where it can have none.
 func (p *parents) id(key reference) (object.ID, error) {
+	defer func(outer []datum.Datum) { p.env.Row = outer }(p.env.Row)
+	p.env.Row = key.values
 	ordered := make([]datum.Datum, len(p.columns))
 	for n, column := range p.columns {
-		v, exact := plan.Exact(key.values[slices.Index(p.key.To, column)], p.table.Columns[column].Type)
-		if !exact {
+		at := slices.Index(p.key.To, column)
+		v := key.values[at]
+		if p.casts[at] != nil && !key.lost {
+			var err error
+			if v, err = p.casts[at].Eval(p.env); outOfRange(err) {
+				return "", nil
+			} else if err != nil {
+				return "", err
+			}
+		}
+		var exact bool
+		if ordered[n], exact = plan.Exact(v, p.table.Columns[column].Type); !exact {
 			return "", nil
 		}
-		ordered[n] = v
 	}
 	return plan.KeyOf(p.in, ordered)
+}
+
+func outOfRange(err error) bool {
+	failed := pgerror.As(err)
+	return failed != nil && (failed.Code == pgerror.NumericValueOutOfRange || failed.Code == pgerror.DatetimeFieldOverflow)
 }
 
 // reference is a key that rows may refer to, in the order of the foreign key.
@@ -307,7 +333,7 @@ func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Ex
 		case k.never:
 			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, column.Type()))
 		default:
-			terms[i], err = expr.NewOperator("=", column, expr.NewParam(i, parent.Columns[r.Key.To[i]].Type))
+			terms[i], err = plan.RefersTo(column, expr.NewParam(i, parent.Columns[r.Key.To[i]].Type))
 		}
 		if err != nil {
 			return nil, err
@@ -364,17 +390,20 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	if err != nil {
 		return err
 	}
+	stays := action == catalog.SetDefault // the default may be the key that is gone, and so may the new key when it is rounded
 	for _, rows := range sub.unchecked {
 		for _, c := range rows.changes {
+			values, whole := valuesOf(c.new, r.Key.Columns)
+			stays = stays || whole && c.keeps(r.Key.Columns, values)
 			if err := e.held.Add(ctx, operator.RowBytes(c.old)+operator.RowBytes(c.new)); err != nil {
 				return err
 			}
 		}
 	}
-	if e.unchecked = append(e.unchecked, sub.unchecked...); action != catalog.SetDefault {
+	if e.unchecked = append(e.unchecked, sub.unchecked...); !stays {
 		return nil
 	}
-	return e.followParent(ctx, parent, r, catalog.NoAction, lost) // the default may be the key that is gone
+	return e.followParent(ctx, parent, r, catalog.NoAction, lost)
 }
 
 // followed are the values that rows get in some columns of a foreign key whose parent is gone, or has another key.

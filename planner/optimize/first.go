@@ -319,7 +319,7 @@ func refers(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Table, from
 	}
 	for i, c := range k.Columns {
 		at := slices.Index(from, c)
-		if at < 0 || to[at] != k.To[i] || !t.Columns[c].NotNull {
+		if at < 0 || to[at] != k.To[i] || !t.Columns[c].NotNull || !plan.Comparable(parent.Columns[k.To[i]].Type, t.Columns[c].Type) {
 			return false
 		}
 	}
