@@ -366,12 +366,16 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		return sub.refuseReferrers(ctx, parent, r, action, lost, &plan.Scan{Table: child, Access: access, Program: program})
 	}
 	m := &plan.Modify{Kind: command.Update, Table: child, Access: access, Program: program}
+	var serial []int
 	if action == catalog.Cascade && lost.new == nil {
 		m.Kind = command.Delete
 	} else {
 		columns := r.Key.Columns
 		if lost.new == nil && r.Key.Sets != nil {
 			columns = r.Key.Sets
+		}
+		if action == catalog.SetDefault {
+			serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
 		}
 		set, err := sub.followed(r, action, parent, columns)
 		if err == nil {
@@ -381,8 +385,8 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 			return err
 		}
 	}
-	if slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
-		err = sub.updateKeys(ctx, m)
+	if len(serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
+		err = sub.updateOnNode(ctx, m, serial)
 	} else {
 		m.Program.Encoded = command.EncodeProgram(&m.Program.Program)
 		err = sub.modify(ctx, m)
@@ -417,7 +421,7 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 		case action == catalog.Cascade:
 			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
-		case action == catalog.SetDefault && (column.Default != nil || column.Serial):
+		case action == catalog.SetDefault && column.Default != nil && !column.Serial:
 			set[i].Value, err = e.defaultOf(column)
 		default:
 			set[i].Value = expr.NewConst(datum.Null, column.Type)
@@ -431,15 +435,13 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 
 // defaultOf is the default of a column as partitions can compute it.
 func (e *Execution) defaultOf(c *catalog.Column) (expr.Expr, error) {
-	if !c.Serial {
-		x, err := expr.Decode(c.Default.Expr)
-		if err != nil || !expr.NeedsSession(x) {
-			return x, err
-		}
-		if expr.VolatilityOf(x) != expr.Volatile {
-			v, err := x.Eval(&e.env)
-			return expr.NewConst(v, c.Type), err
-		}
+	x, err := expr.Decode(c.Default.Expr)
+	if err != nil || !expr.NeedsSession(x) {
+		return x, err
+	}
+	if expr.VolatilityOf(x) != expr.Volatile {
+		v, err := x.Eval(&e.env)
+		return expr.NewConst(v, c.Type), err
 	}
 	return nil, pgerror.NotSupported("SET DEFAULT by a foreign key of a default that the session computes for each row")
 }

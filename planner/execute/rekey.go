@@ -90,8 +90,9 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 	return in.create(ctx, nil)
 }
 
-// updateKeys carries out an update that sets columns of the primary key, which partitions cannot: a scan gives each row as it will be, and as it is.
-func (e *Execution) updateKeys(ctx context.Context, m *plan.Modify) error {
+// updateOnNode carries out an update that partitions cannot: it sets columns of the primary key, or serial ones to their next values.
+// A scan gives each row as it will be, and as it is.
+func (e *Execution) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
 	t := m.Table
 	old := make([]expr.Expr, len(t.Columns))
 	for i := range old {
@@ -103,7 +104,7 @@ func (e *Execution) updateKeys(ctx context.Context, m *plan.Modify) error {
 	}
 	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
 	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
-	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old)}
+	rows := &plan.ModifyRows{Kind: command.Update, Table: t, Source: scan, OldRow: len(old), Serial: serial}
 	for _, s := range m.Program.Set {
 		c := &t.Columns[s.Column]
 		scan.Program.Project[s.Column] = s.Value
