@@ -20,7 +20,9 @@ func (a *alterer) inAddedKey(column int) bool {
 // tables that are filled first, as pg_dump and pgbench do it, are as those that were made with their keys. Rows in groups keep theirs.
 func (a *alterer) keyRows() error {
 	t := a.table
-	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Primary && !x.Deferrable && (x.OID == 0 || a.plan.Spec.Rekeyed) })
+	i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool {
+		return x.Primary && !x.Deferrable && a.namesRows(x.Columns()) && (x.OID == 0 || a.plan.Spec.Rekeyed)
+	})
 	if i < 0 || len(t.PrimaryKey) != 1 || !t.Columns[t.PrimaryKey[0]].Hidden || !a.plan.Spec.Rekeyed && hasUnchecked(t) {
 		return nil
 	}

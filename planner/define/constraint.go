@@ -74,8 +74,8 @@ func (d *definer) keyColumns(con *ast.Constraint) ([]int, error) {
 	return out, nil
 }
 
-// setKey sets the primary key. Objects that have one already keep theirs (but see keyRows), and two rows may have the same deferrable
-// one for some time: it is a constraint then.
+// setKey sets the primary key. Objects that have one already keep theirs (but see keyRows), two rows may have the same deferrable
+// one for some time, and not all types can name rows: it is a constraint then.
 func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	t := d.table
 	if d.keyed {
@@ -91,7 +91,7 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 		return err
 	}
 	d.keyed = true
-	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil {
+	if con.Deferrable || t.ID != 0 && t.PrimaryKey != nil || !d.namesRows(columns) {
 		d.uniques = append(d.uniques, pendingKey{con, columns})
 	} else {
 		t.PrimaryKey, t.KeyName = columns, con.Name
@@ -99,11 +99,16 @@ func (d *definer) setKey(con *ast.Constraint, columns []int) error {
 	for _, i := range columns {
 		c := &t.Columns[i]
 		c.NotNull = true
-		if err := keyable(c.Type); err != nil {
+		if err := indexable(c.Type); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// namesRows reports whether the keys of rows can hold some columns.
+func (d *definer) namesRows(columns []int) bool {
+	return !slices.ContainsFunc(columns, func(c int) bool { return keyable(d.table.Columns[c].Type) != nil })
 }
 
 // keyable refuses types that the keys of rows cannot hold, which are read in their order.

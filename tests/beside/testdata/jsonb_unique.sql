@@ -32,3 +32,20 @@ INSERT INTO late VALUES ('[2]'), ('1'), ('{}');
 ALTER TABLE late ADD UNIQUE (a);
 SELECT * FROM late ORDER BY a;
 DROP TABLE run, job, listed, late;
+
+-- Primary keys of jsonb.
+CREATE TABLE jk (doc jsonb PRIMARY KEY, n int);
+CREATE TABLE jk_later (doc jsonb, n int);
+INSERT INTO jk VALUES ('{"a": 1}', 1), ('[1]', 2), ('2', 3);
+INSERT INTO jk VALUES ('{"a": 1.0}', 4);
+INSERT INTO jk VALUES (NULL, 4);
+INSERT INTO jk VALUES ('2.0', 4) ON CONFLICT (doc) DO UPDATE SET n = excluded.n;
+SELECT doc, n FROM jk GROUP BY doc ORDER BY doc;
+INSERT INTO jk_later SELECT * FROM jk;
+ALTER TABLE jk_later ADD PRIMARY KEY (n, doc), ADD FOREIGN KEY (doc) REFERENCES jk ON UPDATE CASCADE;
+UPDATE jk SET doc = '[2]' WHERE doc = '[1]';
+DELETE FROM jk WHERE n = 1;
+INSERT INTO jk_later VALUES ('[2]', 2);
+SELECT * FROM jk_later ORDER BY n;
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid IN ('jk'::regclass, 'jk_later'::regclass) ORDER BY 1;
+DROP TABLE jk_later, jk;
