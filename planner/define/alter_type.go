@@ -130,24 +130,26 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 	return expr.Fold(value)
 }
 
-// rewritable prepares for a column to get other values, or refuses that where rows refer to them. equal says that they equal the old ones.
+// rewritable prepares for a column to get other values. equal says that they equal the old ones.
 func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
-	for _, k := range a.table.ForeignKeys {
-		if !equal && k.Valid() && slices.Contains(k.Columns, i) {
-			a.plan.Validate = append(a.plan.Validate, k.OID)
+	recheck := func(k *catalog.ForeignKey, columns []int) {
+		if !equal && !k.NotValid && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {
+			a.plan.Recheck = append(a.plan.Recheck, k.OID)
 		}
 	}
-	switch {
-	case !equal && slices.ContainsFunc(a.binder.Config.Catalog.Referrers(a.base), func(r catalog.Referrer) bool { return slices.Contains(r.Key.To, i) }):
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE from %s to %s of a column that a foreign key refers to", a.table.Columns[i].Type, to).
-			WithHint("Drop the foreign key, and add it again afterwards.")
-	case slices.Contains(a.table.PrimaryKey, i):
-		if err := keyable(to); err != nil {
-			return err
-		}
-		return a.rekey("ALTER COLUMN ... TYPE of a primary key column")
+	for n := range a.table.ForeignKeys {
+		recheck(&a.table.ForeignKeys[n], a.table.ForeignKeys[n].Columns)
 	}
-	return nil
+	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
+		recheck(r.Key, r.Key.To)
+	}
+	if !slices.Contains(a.table.PrimaryKey, i) {
+		return nil
+	}
+	if err := keyable(to); err != nil {
+		return err
+	}
+	return a.rekey("ALTER COLUMN ... TYPE of a primary key column")
 }
 
 // retypeDefault gives the default of a column its new type, or the expression that generates it.

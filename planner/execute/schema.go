@@ -2,9 +2,11 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -239,7 +241,33 @@ func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *ca
 			return err
 		}
 	}
-	return e.build(ctx, a, t)
+	if err := e.build(ctx, a, t); err != nil || len(a.Recheck) == 0 {
+		return err
+	}
+	return e.recheck(ctx, e.catalog().TableByOID(t.OID), a.Recheck)
+}
+
+// recheck sees to it that all rows still have their parents, by some foreign keys from or to a table that the transaction has for itself.
+func (e *Execution) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
+	list := slices.DeleteFunc(e.catalog().Referrers(t), func(r catalog.Referrer) bool { return r.Table.OID == t.OID })
+	for i := range t.ForeignKeys {
+		list = append(list, catalog.Referrer{Table: t, Key: &t.ForeignKeys[i]})
+	}
+	for _, r := range list {
+		if !slices.Contains(keys, r.Key.OID) {
+			continue
+		}
+		if err := e.tx.reach(ctx, r.Table); err != nil {
+			return err
+		}
+		if err := e.tx.install(ctx, []*catalog.Table{t, r.Table}); err != nil {
+			return err
+		}
+		if err := e.buildRows(ctx, &constraints{table: r.Table, keys: []*catalog.ForeignKey{r.Key}}, &progress{}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // refill gives all rows new values of some columns. What indexes and foreign keys make of them is seen to

@@ -75,6 +75,8 @@ type AlterTable struct {
 	Refill func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
 	// Validate are foreign keys that become valid, if all rows have their parents.
 	Validate []object.OID
+	// Recheck are foreign keys from or to the table whose columns Refill gives other values.
+	Recheck []object.OID
 	// Definitions change after the table.
 	Definitions catalog.DefinitionChange
 	// None says that the table stays as it is (IF EXISTS, IF NOT EXISTS, a name
