@@ -61,19 +61,34 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}
+	a.skipBuilds()
 	a.plan.Atomic = a.mayBeRefused() && slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Validate) > 0 && len(s.Actions) > 1
 	return p, nil
 }
 
-// mayBeRefused reports whether the statement builds a unique index or a foreign key that the rows may break. NULLs in a new
-// column break none.
-func (a *alterer) mayBeRefused() bool {
+// skipBuilds has new unique indexes and foreign keys be valid at once where all rows have NULL in a new column of theirs. Then the
+// statement is one change of the catalog, which fails as a whole.
+func (a *alterer) skipBuilds() {
+	if a.plan.Refill != nil {
+		return
+	}
 	null := func(i int) bool { return i >= len(a.base.Columns) && a.table.Columns[i].Missing == nil }
-	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool {
-		return x.Unique && x.Entries == 0 && (x.NullsNotDistinct || !slices.ContainsFunc(x.Columns(), null))
-	}) || slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool {
-		return k.OID == 0 && k.Building && (k.MatchFull || !slices.ContainsFunc(k.Columns, null))
-	})
+	for i := range a.table.Indexes {
+		if x := &a.table.Indexes[i]; x.OID == 0 && x.Unique && !x.NullsNotDistinct && slices.ContainsFunc(x.Columns(), null) {
+			x.Building = false
+		}
+	}
+	for i := range a.table.ForeignKeys {
+		if k := &a.table.ForeignKeys[i]; k.OID == 0 && !k.MatchFull && slices.ContainsFunc(k.Columns, null) {
+			k.Building = false
+		}
+	}
+}
+
+// mayBeRefused reports whether the statement builds a unique index or a foreign key that the rows may break.
+func (a *alterer) mayBeRefused() bool {
+	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Unique && x.Entries == 0 && x.Building }) ||
+		slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 
 // outlastsBuild reports whether an action does what a build that fails does not take back.

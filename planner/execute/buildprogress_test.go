@@ -75,3 +75,14 @@ func (f *fixture) additions(name string) int {
 	t := f.w.Catalog().Relation("public", name)
 	return len(t.Indexes) + len(t.ForeignKeys)
 }
+
+// TestNewColumnNeedsNoBuild guards that a column comes with its constraint in one step where no row can break that: a cancel
+// between two would leave the column alone.
+func TestNewColumnNeedsNoBuild(t *testing.T) {
+	f := newFixture(t)
+	f.s.Builds = func(*pgcatalog.Building) { t.Error("something is built") }
+	f.run("ALTER TABLE t ADD code int UNIQUE, ADD parent int REFERENCES t")
+	if left := f.w.Catalog().Relation("public", "t").Unfinished(); len(left) > 0 || f.additions("t") != 2 {
+		t.Errorf("%v are unfinished, of %d", left, f.additions("t"))
+	}
+}
