@@ -62,7 +62,8 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		return nil, err
 	}
 	a.skipBuilds()
-	a.plan.Atomic = a.mayBeRefused() && slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Validate) > 0 && len(s.Actions) > 1
+	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || a.refersToUnbuilt()) ||
+		len(a.plan.Validate) > 0 && len(s.Actions) > 1
 	return p, nil
 }
 
@@ -89,6 +90,17 @@ func (a *alterer) skipBuilds() {
 func (a *alterer) mayBeRefused() bool {
 	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Unique && x.Entries == 0 && x.Building }) ||
 		slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
+}
+
+// refersToUnbuilt reports whether a new foreign key needs an index that the statement builds: until then nobody could write the table.
+func (a *alterer) refersToUnbuilt() bool {
+	return slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool {
+		if k.OID != 0 || k.Parent != a.table.OID {
+			return false
+		}
+		_, built := a.table.UniqueKey(k.To)
+		return !built
+	})
 }
 
 // outlastsBuild reports whether an action does what a build that fails does not take back.

@@ -118,7 +118,7 @@ func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	found, err := d.binder.Lookup(*n)
 	switch {
 	case d.namesNew(n), err == nil && found.Table != nil && found.Table.OID == d.table.OID:
-		return d.table, nil
+		return asBuilt(d.table), nil
 	case err != nil:
 		return nil, bind.Unplaced(err)
 	case found.Table == nil:
@@ -133,6 +133,17 @@ func (d *definer) parent(n *ast.TableName) (*catalog.Table, error) {
 	}
 	d.binder.Use(found.Table)
 	return found.Table, nil
+}
+
+// asBuilt is a table as it will be when the statement has built its indexes.
+func asBuilt(t *catalog.Table) *catalog.Table {
+	built := *t
+	built.Indexes = slices.Clone(t.Indexes)
+	for i := range built.Indexes {
+		x := &built.Indexes[i]
+		x.Building = x.Building && x.Entries != 0
+	}
+	return &built
 }
 
 // namesNew reports whether a name would find the table that is being made, if it were there.

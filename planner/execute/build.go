@@ -37,11 +37,35 @@ func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Ta
 	}
 	told := e.builds(ctx, t, slices.Min(slices.Collect(maps.Keys(own))))
 	defer told.end()
+	if e.tx != nil {
+		return e.completeInTurn(ctx, t, own, told)
+	}
 	err := e.complete(ctx, t, own, told)
-	if err != nil && e.tx == nil {
+	if err != nil {
 		e.takeBack(ctx, adds, err)
 	}
 	return err
+}
+
+// completeInTurn is complete of the indexes, and then of the foreign keys, which may refer to these.
+func (e *Execution) completeInTurn(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
+	keys := make(map[object.OID]bool)
+	for i := range t.ForeignKeys {
+		if id := t.ForeignKeys[i].OID; own[id] {
+			keys[id] = true
+			delete(own, id)
+		}
+	}
+	for _, some := range []map[object.OID]bool{own, keys} {
+		if len(some) == 0 {
+			continue
+		}
+		if err := e.complete(ctx, t, some, told); err != nil {
+			return err
+		}
+		t = e.catalog().TableByOID(t.OID)
+	}
+	return nil
 }
 
 // complete makes indexes and foreign keys valid. Where others change the table meanwhile it begins again.

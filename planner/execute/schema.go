@@ -212,9 +212,13 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		if err != nil {
 			return err
 		}
+		before := 0
+		if e.tx != nil {
+			before = e.tx.draft.Mark() - 1
+		}
 		if err := e.completeTable(ctx, a, t); err != nil {
 			if e.tx != nil {
-				e.tx.undoSchema(e.tx.draft.Mark() - 1)
+				e.tx.undoSchema(before)
 			}
 			return err
 		}

@@ -112,3 +112,23 @@ UPDATE mf_child SET id = 7 WHERE id = 6;
 COMMIT;
 SELECT * FROM mf_child ORDER BY id;
 DROP TABLE mf_child, mf_parent;
+
+-- A foreign key to a unique constraint that the same statement adds.
+CREATE TABLE own_key (a int, b int, c int UNIQUE, d int);
+INSERT INTO own_key VALUES (1, 1, 1, 1), (2, 3, 2, 1);
+ALTER TABLE own_key ADD UNIQUE (a), ADD FOREIGN KEY (b) REFERENCES own_key (a);
+SELECT conname FROM pg_constraint WHERE conrelid = 'own_key'::regclass ORDER BY 1;
+UPDATE own_key SET b = 1;
+BEGIN;
+SAVEPOINT s;
+ALTER TABLE own_key ADD UNIQUE (a), ADD FOREIGN KEY (b) REFERENCES own_key (a), ADD FOREIGN KEY (c) REFERENCES own_key (a), ADD UNIQUE (b);
+ROLLBACK TO s;
+COMMIT;
+ALTER TABLE own_key ADD UNIQUE (a), ADD FOREIGN KEY (b) REFERENCES own_key (a);
+ALTER TABLE own_key ADD PRIMARY KEY (b, a), ADD FOREIGN KEY (d) REFERENCES own_key (c);
+ALTER TABLE own_key ADD e int UNIQUE, ADD f int REFERENCES own_key (e);
+UPDATE own_key SET f = 1;
+UPDATE own_key SET e = a, f = 1;
+DELETE FROM own_key WHERE a = 1;
+SELECT conname, convalidated FROM pg_constraint WHERE conrelid = 'own_key'::regclass ORDER BY 1;
+DROP TABLE own_key;
