@@ -56,7 +56,7 @@ func (d *definer) relationExists(name string) bool {
 	if of, _ := d.binder.Config.Catalog.IndexNamed(n); of != nil && of.OID == d.table.OID {
 		return d.table.HasIndex(name)
 	}
-	return d.binder.relationExists(n)
+	return d.table.HasIndex(name) || d.binder.relationExists(n)
 }
 
 // index adds an index to the table.

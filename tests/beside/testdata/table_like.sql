@@ -25,3 +25,11 @@ INSERT INTO person2 (n) VALUES ('a'), ('b') RETURNING *;
 CREATE TEMPORARY TABLE staged (LIKE pattern INCLUDING DEFAULTS);
 INSERT INTO staged (a) VALUES (1) RETURNING a, b;
 DROP TABLE staged, person, person2, bare, full_copy, some, pattern;
+
+-- Copies of indexes over the same columns get different names.
+CREATE TABLE like_twice (a int, b int);
+CREATE INDEX ON like_twice (a);
+CREATE UNIQUE INDEX ON like_twice (a) WHERE b > 0;
+CREATE TABLE like_twice_copy (LIKE like_twice INCLUDING INDEXES);
+SELECT indexname, indexdef FROM pg_indexes WHERE tablename = 'like_twice_copy' ORDER BY 1;
+DROP TABLE like_twice, like_twice_copy;
