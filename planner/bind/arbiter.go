@@ -22,7 +22,7 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 		}
 		for i := range n.table.Indexes {
 			if x := &n.table.Indexes[i]; x.Constraint && x.Name == c.Constraint {
-				p.Arbiter = x
+				p.Arbiters = []*catalog.Index{x}
 				n.target.need(privilege.Select, x.Columns()...)
 				return nil
 			}
@@ -44,7 +44,7 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 	return n.infer(p, c)
 }
 
-// infer finds the unique key by its columns and expressions, and by the condition of a partial index.
+// infer finds the unique keys by their columns and expressions, and by the condition of a partial index.
 func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 	var columns []int
 	var values []expr.Expr
@@ -89,28 +89,15 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 			return err
 		}
 	}
-	if len(values) == 0 {
-		var ok bool
-		if p.Arbiter, ok = n.table.UniqueKey(columns); ok {
-			return nil
-		}
-		if p.Arbiter = n.table.DeferrableKey(columns); p.Arbiter != nil {
-			return nil
-		}
+	if x, ok := n.table.UniqueKey(columns); ok && x == nil && len(values) == 0 { // no index finds a row that the primary key does not
+		return nil
 	}
 	for i := range n.table.Indexes {
-		x := &n.table.Indexes[i]
-		if !x.Unique || x.Building || x.Deferrable || !optimize.Arbitrates(n.table, x, columns, values, where) {
-			continue
-		}
-		if p.Arbiter != nil && p.Arbiter.Where != nil {
-			return pgerror.NotSupported("ON CONFLICT about several partial indexes").At(c.Position())
-		}
-		if p.Arbiter == nil || x.Where == nil {
-			p.Arbiter = x
+		if x := &n.table.Indexes[i]; x.Unique && !x.Building && optimize.Arbitrates(n.table, x, columns, values, where) {
+			p.Arbiters = append(p.Arbiters, x)
 		}
 	}
-	if p.Arbiter == nil {
+	if p.Arbiters == nil {
 		return noArbiter()
 	}
 	return nil

@@ -486,8 +486,8 @@ func (n *inserter) conflict(p *plan.Insert) error {
 		}
 	}
 	arbiter := n.table.PrimaryKey
-	if p.Arbiter != nil {
-		arbiter = p.Arbiter.Columns()
+	if p.Arbiters != nil {
+		arbiter = p.Arbiters[0].Columns()
 	}
 	inPlace, err := a.inPlace(arbiter, base)
 	if err != nil {

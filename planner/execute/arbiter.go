@@ -58,7 +58,7 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 			return command.DuplicateKey(in.n.Table, row.Values, in.e.env.Format)
 		}
 		for _, a := range arbiters {
-			if id := a.ids[i]; id != "" && a.there[id] == nil {
+			if id := a.ids[i]; id != "" && conflict == "" {
 				_, values, err := a.heldEntry(ctx, in.e, row.Values)
 				if err != nil {
 					return err

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -27,10 +28,10 @@ type Insert struct {
 	Security []command.RowCheck
 	// Conflict says what happens to a row whose key exists.
 	Conflict command.OnConflict
-	// Arbiter is the unique index that Conflict is about, in place of the primary key; with DO NOTHING
+	// Arbiters are the unique indexes that Conflict is about, in place of the primary key; with DO NOTHING
 	// and AnyKey it is about all of them.
-	Arbiter *catalog.Index
-	AnyKey  bool
+	Arbiters []*catalog.Index
+	AnyKey   bool
 	// Program holds Set and ConflictFilter of DO UPDATE, and Project of RETURNING.
 	Program Program
 	// Updates is set, and Program has no Set, where DO UPDATE may give objects other keys, or partitions cannot compute
@@ -45,7 +46,7 @@ type Insert struct {
 
 // Arbitrates reports whether Conflict is about an index.
 func (n *Insert) Arbitrates(x *catalog.Index) bool {
-	return x.Unique && (n.AnyKey || n.Arbiter != nil && x.OID == n.Arbiter.OID)
+	return x.Unique && (n.AnyKey || slices.ContainsFunc(n.Arbiters, func(a *catalog.Index) bool { return a.OID == x.OID }))
 }
 
 // Created is a row that Insert.Build has made.

@@ -73,14 +73,15 @@ func (x *explainer) insert(r *Insert) *node {
 			n.say("Conflict Filter", expr.Excerpt(where))
 		}
 	}
-	if r.Conflict != command.ConflictFails {
-		arbiter := r.Table.KeyName
-		if r.Arbiter != nil {
-			arbiter = r.Arbiter.Name
+	if r.Conflict != command.ConflictFails && !r.AnyKey {
+		var names []string
+		for _, x := range r.Arbiters {
+			names = append(names, x.Name)
 		}
-		if !r.AnyKey {
-			n.say("Conflict Arbiter Indexes", []string{arbiter})
+		if names == nil {
+			names = []string{r.Table.KeyName}
 		}
+		n.say("Conflict Arbiter Indexes", names)
 	}
 	return n
 }

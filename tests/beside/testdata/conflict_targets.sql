@@ -42,3 +42,16 @@ INSERT INTO twice VALUES (8, 20, 0), (8, 20, 0) ON CONFLICT (u) DO NOTHING RETUR
 INSERT INTO twice VALUES (9, NULL, 0), (9, NULL, 1) ON CONFLICT (u) DO NOTHING RETURNING *;
 SELECT * FROM twice ORDER BY id;
 DROP TABLE twice;
+
+-- A target means all indexes that fit it.
+CREATE TABLE several (id int PRIMARY KEY, a int, b int, c bool, n int UNIQUE, UNIQUE NULLS NOT DISTINCT (n));
+CREATE UNIQUE INDEX ON several (a) WHERE c;
+CREATE UNIQUE INDEX ON several (a) WHERE b > 0;
+INSERT INTO several VALUES (1, 1, 0, true, NULL), (2, 2, 1, false, 2);
+INSERT INTO several VALUES (3, 1, 0, true, 3), (4, 2, 1, false, 4) ON CONFLICT (a) WHERE c AND b > 0 DO NOTHING;
+INSERT INTO several VALUES (3, 1, 1, true, 3), (4, 1, 1, false, 4) ON CONFLICT (a) WHERE c AND b > 0 DO UPDATE SET b = -1 RETURNING *;
+INSERT INTO several VALUES (5, 5, 0, true, NULL) ON CONFLICT (n) DO UPDATE SET a = 7 RETURNING *;
+CREATE UNIQUE INDEX ON several (b);
+ALTER TABLE several ADD UNIQUE (b) DEFERRABLE;
+INSERT INTO several VALUES (6, 6, 6, true, 6) ON CONFLICT (b) DO NOTHING;
+DROP TABLE several;
