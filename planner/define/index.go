@@ -56,7 +56,7 @@ func (d *definer) relationExists(name string) bool {
 	if of, _ := d.binder.Config.Catalog.IndexNamed(n); of != nil && of.OID == d.table.OID {
 		return d.table.HasIndex(name)
 	}
-	return d.table.HasIndex(name) || d.binder.relationExists(n)
+	return name == d.table.Name || d.table.HasIndex(name) || d.binder.relationExists(n)
 }
 
 // index adds an index to the table.
@@ -245,7 +245,7 @@ func immutable(x expr.Expr) bool {
 func (d *definer) indexName(columns []string, label string) string {
 	names := constraintNames(d.table)
 	taken := func(name string) bool {
-		return names[name] || name == d.table.Name || d.relationExists(name)
+		return names[name] || d.relationExists(name)
 	}
 	name := objectName(d.table.Name, strings.Join(columns, "_"), label)
 	for n := 1; taken(name); n++ {

@@ -79,3 +79,7 @@ CREATE TABLE staying (up int REFERENCES passing);
 DROP TABLE passing;
 RESET search_path;
 DROP SCHEMA defs, defs_other CASCADE;
+
+-- An index cannot have the name of the table that is made with it.
+CREATE TABLE same_name (a int CONSTRAINT same_name UNIQUE);
+CREATE TABLE same_name (a int CONSTRAINT same_name PRIMARY KEY);
