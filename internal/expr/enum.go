@@ -13,18 +13,19 @@ func enumFunctions() []fun {
 	return []fun{
 		{3514, "enum_cmp", "anyenum,anyenum", "int4", "", fn2(enumCompare)},
 		{3508, "enum_eq", "anyenum,anyenum", "bool", "", opEq},
-		{3528, "enum_first", "anyenum", "anyenum", "sn", fnx(enumFirst)},
+		{3528, "enum_first", "anyenum", "anyenum", "snh", fnx(enumFirst)},
 		{3513, "enum_ge", "anyenum,anyenum", "bool", "", opGe},
 		{3511, "enum_gt", "anyenum,anyenum", "bool", "", opGt},
 		{3525, "enum_larger", "anyenum,anyenum", "anyenum", "", fn2(enumLarger)},
-		{3529, "enum_last", "anyenum", "anyenum", "sn", fnx(enumLast)},
+		{3529, "enum_last", "anyenum", "anyenum", "snh", fnx(enumLast)},
 		{3512, "enum_le", "anyenum,anyenum", "bool", "", opLe},
 		{3510, "enum_lt", "anyenum,anyenum", "bool", "", opLt},
 		{3509, "enum_ne", "anyenum,anyenum", "bool", "", opNe},
-		{3531, "enum_range", "anyenum", "anyarray", "sn", fnx(enumRange)},
-		{3530, "enum_range", "anyenum,anyenum", "anyarray", "sn", fnx(enumRange)},
+		{3531, "enum_range", "anyenum", "anyarray", "snh", fnx(enumRange)},
+		{3530, "enum_range", "anyenum,anyenum", "anyarray", "snh", fnx(enumRange)},
 		{3524, "enum_smaller", "anyenum,anyenum", "anyenum", "", fn2(enumSmaller)},
 		{90150, "enum_labelled", "text,anyarray,text", "anyelement", "", fnx(enumLabelled)},
+		{90151, "enum_labelled", "_text,anyarray,text", "anyarray", "", fnx(enumsLabelled)},
 	}
 }
 
@@ -96,9 +97,37 @@ func enumLabelled(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.Null, datum.NoLabel(a[2].Text(), a[0].Text())
 }
 
-// labelled is a cast from a text to an enum for partitions, which do not know the type: param makes
+// enumsLabelled is enumLabelled for each element of an array.
+func enumsLabelled(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
+	labels := a[0].Array()
+	list, err := env.elements(len(labels.Elems))
+	if err != nil {
+		return datum.Null, err
+	}
+	for _, v := range labels.Elems {
+		if err = env.Spend(elementWork * int64(1+len(a[1].Array().Elems))); err == nil && !v.IsNull() {
+			v, err = enumLabelled(env, c, []datum.Datum{v, a[1], a[2]})
+		}
+		if err != nil {
+			return datum.Null, err
+		}
+		list = append(list, v)
+	}
+	return datum.NewArrayDims(element(c.Typ), labels.Dims, list), nil
+}
+
+// labelled is a cast from texts to an enum, or to its arrays, for partitions, which do not know the type: param makes
 // parameters of what the session knows of it.
 func labelled(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
+	labels := datum.Text
+	if to.IsArray() {
+		labels, _ = labels.Array()
+	}
+	arg, err := Coerce(arg, labels, Explicit)
+	if err != nil {
+		return nil, err
+	}
+	to = element(to)
 	values, err := NewFunction("enum_range", NewConst(datum.Null, to))
 	if err == nil {
 		values, err = param(values)

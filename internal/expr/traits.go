@@ -43,7 +43,9 @@ func traitsOf(e Expr) traits {
 			t = hasFoldable
 		}
 	case *Cast:
-		ofSession = !e.Typ.IsEnum() && ofCatalog(e.Arg.Type(), e.Typ)
+		if ofCatalog(e.Arg.Type(), e.Typ) {
+			t, ofSession = hasSession, !element(e.Typ).IsEnum() // see labelled
+		}
 	case *Call:
 		if ofSession = e.Fn.Session; ofSession {
 			t = hasSession
@@ -80,7 +82,7 @@ func HasParams(e Expr) bool { return has(e, hasParam) }
 func HasSubquery(e Expr) bool { return has(e, hasSubquery) }
 
 // NeedsSession reports whether an expression calls a function that only
-// Env.Session can answer.
+// Env.Session can answer, or looks names up in the catalog.
 func NeedsSession(e Expr) bool { return has(e, hasSession) }
 
 // AsksSession reports whether an expression calls a function of the session that may have another value

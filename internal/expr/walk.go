@@ -144,12 +144,7 @@ const (
 
 // castVolatility tells casts that depend on the time zone, the date or the interval style.
 func castVolatility(from, to datum.Type) Volatility {
-	if e, ok := from.Elem(); ok {
-		from = e
-	}
-	if e, ok := to.Elem(); ok {
-		to = e
-	}
+	from, to = element(from), element(to)
 	if from.OID == to.OID {
 		return Immutable
 	}
@@ -163,9 +158,18 @@ func castVolatility(from, to datum.Type) Volatility {
 }
 
 // ofCatalog reports whether a cast looks names up in the catalog: between regclass, or its like, and a
-// text, or from a text to an enum.
+// text, or from a text to an enum. So it is with their arrays.
 func ofCatalog(from, to datum.Type) bool {
+	from, to = element(from), element(to)
 	return from.IsOIDAlias() && category(to) == 'S' || category(from) == 'S' && (to.IsOIDAlias() || to.IsEnum())
+}
+
+// element is the type of an array's elements; any other type is its own.
+func element(t datum.Type) datum.Type {
+	if e, ok := t.Elem(); ok {
+		return e
+	}
+	return t
 }
 
 // Fold evaluates the immutable parts of an expression that read neither row nor
@@ -276,11 +280,8 @@ func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) 
 		return nil, pgerror.NotSupported("function %s in a place where it is evaluated for each row",
 			signature(c.Fn.Name, c.Fn.Args))
 	}
-	if c, ok := e.(*Cast); ok && c.Typ.IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
+	if c, ok := e.(*Cast); ok && element(c.Typ).IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
 		arg, err := HideSession(stop, c.Arg, param)
-		if err == nil {
-			arg, err = Coerce(arg, datum.Text, Explicit)
-		}
 		if err != nil {
 			return nil, err
 		}

@@ -93,7 +93,7 @@ func (j *joining) answer(tree node, q *logical.Select) (plan.Stage, error) {
 // asks reports whether a query has others within the expressions over its rows, or asks the session for each
 // row.
 func asks(q *logical.Select) bool {
-	return q.Any(func(x expr.Expr) bool { return expr.HasSubquery(x) || expr.AsksSession(x) })
+	return q.Any(func(x expr.Expr) bool { return expr.HasSubquery(x) || !Remote(x) })
 }
 
 // asksByRow reports whether a query has expressions that only the coordinator can evaluate, for each row.
