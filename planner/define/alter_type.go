@@ -299,6 +299,9 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 	if err == nil {
 		x, err = a.binder.fold(x)
 	}
+	if err == nil {
+		err = repeatable(x)
+	}
 	if err != nil {
 		return bind.Unplaced(err)
 	}

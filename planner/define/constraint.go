@@ -252,7 +252,7 @@ func (d *definer) check(con *ast.Constraint) error {
 // repeatable refuses a CHECK whose outcome does not follow from the row.
 func repeatable(x expr.Expr) error {
 	if expr.NeedsSession(x) || expr.VolatilityOf(x) == expr.Volatile {
-		return pgerror.NotSupported("a check constraint that depends on the time, the session or chance")
+		return pgerror.NotSupported("a check constraint that depends on the time, the session, the catalog or chance")
 	}
 	return nil
 }

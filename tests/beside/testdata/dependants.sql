@@ -28,10 +28,10 @@ DROP ROLE painter;
 SELECT lanname, lanispl, lanpltrusted FROM pg_language WHERE lanname IN ('sql', 'plpgsql') ORDER BY 1;
 -- Expressions depend on the types in them, and views on what is below their domains.
 CREATE TYPE shade AS ENUM ('a');
-CREATE DOMAIN shaded AS text CHECK (VALUE::shade IS NOT NULL);
+CREATE DOMAIN shaded AS text CHECK (CASE VALUE WHEN 'x' THEN 'a'::shade END IS NOT NULL);
 DROP TYPE shade;
 DROP DOMAIN shaded;
-CREATE TABLE shades (name text CHECK (name::shade IS NOT NULL));
+CREATE TABLE shades (name text CHECK (CASE name WHEN 'x' THEN 'a'::shade END IS NOT NULL));
 DROP TYPE shade;
 DROP TABLE shades;
 CREATE DOMAIN shaded AS shade;
