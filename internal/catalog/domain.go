@@ -86,6 +86,17 @@ func (d *ColumnDomain) Type() datum.Type {
 	return t
 }
 
+// DefaultOf is the default of a column, or else that of its domain; nil: NULL. Who changes the latter changes the table's version.
+func (s *Snapshot) DefaultOf(c *Column) *Default {
+	if c.Default != nil || c.Domain == nil || c.Domain.Array {
+		return c.Default
+	}
+	if d := s.Definitions[c.Domain.OID]; d != nil {
+		return d.Domain.Default
+	}
+	return nil
+}
+
 // SameConditions reports whether values satisfy both lists of conditions or none, with the same messages.
 func SameConditions(a, b []Check) bool {
 	return slices.EqualFunc(a, b, func(a, b Check) bool { return a.Name == b.Name && bytes.Equal(a.Expr, b.Expr) })

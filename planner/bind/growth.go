@@ -68,12 +68,12 @@ func (b *Binder) ofDomain(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr,
 }
 
 // rulesBytes is about what the columns of a table take in a statement that writes it, with their defaults and conditions.
-func rulesBytes(t *catalog.Table) int {
+func (b *Binder) rulesBytes(t *catalog.Table) int {
 	n := len(t.Columns)*columnBytes + checksBytes(t.Checks)
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.Default != nil {
-			n += len(c.Default.Expr) * encodedBytes
+		if value := b.Config.Catalog.DefaultOf(c); value != nil {
+			n += len(value.Expr) * encodedBytes
 		}
 		if c.Generated != nil {
 			n += len(c.Generated.Expr) * encodedBytes

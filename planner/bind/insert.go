@@ -173,7 +173,7 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 			c = of
 		}
 	}
-	x, err := defaultOf(c)
+	x, err := n.binder.defaultOf(c)
 	if err != nil {
 		return nil, err
 	}

@@ -311,14 +311,15 @@ func assign(x expr.Expr, c *catalog.Column, n ast.Node) (expr.Expr, error) {
 
 // defaultOf is the expression of a column's default: nil for a serial column,
 // whose value a sequence gives.
-func defaultOf(c *catalog.Column) (expr.Expr, error) {
+func (b *Binder) defaultOf(c *catalog.Column) (expr.Expr, error) {
+	value := b.Config.Catalog.DefaultOf(c)
 	switch {
 	case c.Serial:
 		return nil, nil
-	case c.Default == nil:
+	case value == nil:
 		return expr.NewConst(datum.Null, c.Type), nil
 	}
-	return expr.Decode(c.Default.Expr)
+	return expr.Decode(value.Expr)
 }
 
 // assigner binds the SET of an UPDATE or of ON CONFLICT DO UPDATE.
@@ -425,14 +426,14 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error
 	}
 	_, byDefault := value.(*ast.Default)
 	if views := a.target.views; byDefault && len(views) > 0 && !c.Always { // what is below the view has no say
-		if x, err = defaultOf(cmp.Or(viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
+		if x, err = a.binder.defaultOf(cmp.Or(viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
 			return err
 		}
 	} else if byDefault {
 		if serial = c.Serial; serial {
 			a.binder.needSequence(c)
 			x = expr.NewConst(datum.Null, c.Type)
-		} else if x, err = defaultOf(c); err != nil {
+		} else if x, err = a.binder.defaultOf(c); err != nil {
 			return err
 		}
 	} else {

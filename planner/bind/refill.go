@@ -66,7 +66,7 @@ func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewVal
 	}
 	for i := len(old.Columns); i < len(row); i++ {
 		var err error
-		if row[i], err = firstValue(&t.Columns[i]); err != nil {
+		if row[i], err = b.firstValue(&t.Columns[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -84,10 +84,10 @@ func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewVal
 }
 
 // firstValue is what rows that were there before it have in a new column; nil: NULL. Its default may be another one by now.
-func firstValue(c *catalog.Column) (expr.Expr, error) {
+func (b *Binder) firstValue(c *catalog.Column) (expr.Expr, error) {
 	switch {
 	case c.Hidden && !c.Dropped:
-		return defaultOf(c)
+		return b.defaultOf(c)
 	case c.Missing == nil:
 		return nil, nil
 	}

@@ -59,7 +59,7 @@ func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) 
 	if err != nil {
 		return nil, err
 	}
-	if err := b.growBy(rulesBytes(w.table)); err != nil {
+	if err := b.growBy(b.rulesBytes(w.table)); err != nil {
 		return nil, err
 	}
 	w.base = begin(w.table)

@@ -51,15 +51,15 @@ func (a *alterer) addColumn(x *ast.AddColumn) error {
 
 // missing computes what objects have in a new column that were written before.
 func (a *alterer) missing(c *catalog.Column, def *ast.ColumnDef) error {
-	i := len(a.table.Columns) - 1
+	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
 	switch {
 	case c.Serial:
 		a.refill(i, nil)
 		return nil
-	case c.Default == nil:
+	case c.Generated != nil, value == nil:
 		return nil
 	}
-	x, err := expr.Decode(c.Default.Expr)
+	x, err := expr.Decode(value.Expr)
 	if err != nil {
 		return err
 	}

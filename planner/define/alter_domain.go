@@ -1,7 +1,6 @@
 package define
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -16,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// domainAlterer changes a domain. Columns have its conditions and its default, so their tables change with it.
+// domainAlterer changes a domain. Columns have its conditions, and plans its default, so their tables change with it.
 type domainAlterer struct {
 	*binder
 	old, next *catalog.Definition
@@ -168,9 +167,6 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 			if c.Domain.Array && a.added != nil {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
 			}
-			if c.Domain.OID == a.old.OID && sameDefault(c.Default, old.Default) && !c.Serial && !c.Domain.Array {
-				c.Default = now.Default
-			}
 			if a.added != nil {
 				columns = append(columns, i)
 			}
@@ -192,10 +188,6 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 	}
 	slices.SortFunc(changes, func(a, b plan.AlteredTable) int { return cmp.Compare(a.Base.ID, b.Base.ID) })
 	return changes, nil
-}
-
-func sameDefault(a, b *catalog.Default) bool {
-	return a == nil && b == nil || a != nil && b != nil && bytes.Equal(a.Expr, b.Expr)
 }
 
 // violation is what no value of a column may be for the condition that is added.

@@ -52,14 +52,8 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		}
 		a.refill(i, value)
 	}
-	if sameDefault(c.Default, a.binder.domainDefault(c.Domain)) {
-		c.Default = nil
-	}
 	if err := retypeDefault(c, to); err != nil {
 		return err
-	}
-	if c.Default == nil && c.Generated == nil && !c.Serial {
-		c.Default = a.binder.domainDefault(domain)
 	}
 	if c.Collation, err = collation(x.Collation, to); err != nil {
 		return err

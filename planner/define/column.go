@@ -173,18 +173,7 @@ func (d *definer) columnConstraints(i int, def *ast.ColumnDef) error {
 	if null && c.Serial {
 		return conflictingNull(d.table, c, def)
 	}
-	if value := d.binder.domainDefault(c.Domain); value != nil && !valued {
-		c.Default = value
-	}
 	return nil
-}
-
-// domainDefault is the default that a column has from its domain, which may be nil.
-func (b *binder) domainDefault(of *catalog.ColumnDomain) *catalog.Default {
-	if of == nil || of.Array {
-		return nil
-	}
-	return b.Config.Catalog.Definitions[of.OID].Domain.Default
 }
 
 func conflictingNull(t *catalog.Table, c *catalog.Column, n ast.Node) error {
@@ -234,7 +223,7 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 	return err
 }
 
-// columnDefault binds a DEFAULT; nil for NULL, which is none.
+// columnDefault binds a DEFAULT; nil for NULL, which is none unless it overrides that of a domain.
 func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.Default, error) {
 	p := &bind.Clause{Name: "DEFAULT expressions", NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
 		NoColumns: pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
@@ -253,7 +242,7 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 	if x, err = b.fold(x); err != nil {
 		return nil, err
 	}
-	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() {
+	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() && (c.Domain == nil || c.Domain.Array) {
 		return nil, nil
 	}
 	encoded, err := bind.Stored(x)

@@ -39,7 +39,7 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 		if len(catalog.ChainOf(below.OID, b.Config.Catalog.Definitions)) == catalog.MaxDomainDepth {
 			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "at most %d domains can be made of each other", catalog.MaxDomainDepth)
 		}
-		d.Domain.Over, d.Domain.Default = below.OID, b.domainDefault(below)
+		d.Domain.Over, d.Domain.Default = below.OID, b.Config.Catalog.Definitions[below.OID].Domain.Default
 	}
 	if err := b.domainConstraints(&d, s.Constraints); err != nil {
 		return nil, err

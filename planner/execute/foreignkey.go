@@ -421,7 +421,7 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 		case action == catalog.Cascade:
 			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
-		case action == catalog.SetDefault && column.Default != nil && !column.Serial:
+		case action == catalog.SetDefault && e.catalog().DefaultOf(column) != nil && !column.Serial:
 			set[i].Value, err = e.defaultOf(column)
 		default:
 			set[i].Value = expr.NewConst(datum.Null, column.Type)
@@ -435,7 +435,7 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 
 // defaultOf is the default of a column as partitions can compute it.
 func (e *Execution) defaultOf(c *catalog.Column) (expr.Expr, error) {
-	x, err := expr.Decode(c.Default.Expr)
+	x, err := expr.Decode(e.catalog().DefaultOf(c).Expr)
 	if err != nil || !expr.NeedsSession(x) {
 		return x, err
 	}

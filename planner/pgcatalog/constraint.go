@@ -34,7 +34,7 @@ func (s *Source) defaultOf(t *catalog.Table, column int) string {
 		return nodeTree(c.Generated.Expr, "")
 	case c.Serial:
 		return "nextval('" + strings.ReplaceAll(s.className(uint32(c.Sequence)), "'", "''") + "'::regclass)"
-	case c.Default == nil, s.domainDefault(c):
+	case c.Default == nil:
 		return ""
 	}
 	return nodeTree(c.Default.Expr, c.Default.Text)

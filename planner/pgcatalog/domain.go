@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"bytes"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 )
@@ -33,15 +31,6 @@ func (s *Source) domains() (list []*catalog.Definition) {
 		}
 	}
 	return list
-}
-
-// domainDefault reports whether a column has its default from its domain.
-func (s *Source) domainDefault(c *catalog.Column) bool {
-	if c.Domain == nil || c.Domain.Array || c.Default == nil {
-		return false
-	}
-	d := s.Definitions[c.Domain.OID]
-	return d != nil && d.Domain != nil && d.Domain.Default != nil && bytes.Equal(d.Domain.Default.Expr, c.Default.Expr)
 }
 
 // domainConstraints adds the conditions of domains to pg_constraint.

@@ -1,0 +1,28 @@
+-- A column has the default of its domain while it has none of its own. NULL is one.
+CREATE DOMAIN five AS int DEFAULT 5;
+CREATE TABLE fives (id int PRIMARY KEY, plain five, nothing five DEFAULT NULL, same five DEFAULT 5, dropped five DEFAULT 1);
+ALTER TABLE fives ALTER dropped DROP DEFAULT;
+SELECT column_name, column_default FROM information_schema.columns WHERE table_name = 'fives' ORDER BY ordinal_position;
+PREPARE one_more AS INSERT INTO fives (id) VALUES ($1) RETURNING *;
+EXECUTE one_more(1);
+ALTER DOMAIN five SET DEFAULT 6;
+EXECUTE one_more(2);
+UPDATE fives SET plain = DEFAULT, nothing = DEFAULT, same = DEFAULT WHERE id = 1 RETURNING *;
+CREATE TABLE fives_like (LIKE fives);
+INSERT INTO fives_like (id) VALUES (1) RETURNING *;
+ALTER TABLE fives_like ADD later five, ADD never five DEFAULT NULL, ADD twice five GENERATED ALWAYS AS (id * 2) STORED;
+ALTER TABLE fives_like ALTER id TYPE int, ALTER same SET NOT NULL, ALTER dropped TYPE int;
+ALTER TABLE fives_like ALTER same ADD GENERATED ALWAYS AS IDENTITY;
+SELECT * FROM fives_like;
+INSERT INTO fives (id) VALUES (6);
+CREATE TABLE fives_child (parent five REFERENCES fives ON DELETE SET DEFAULT);
+INSERT INTO fives_child VALUES (1);
+DELETE FROM fives WHERE id = 1;
+SELECT * FROM fives_child;
+BEGIN;
+ALTER DOMAIN five DROP DEFAULT;
+INSERT INTO fives (id) VALUES (3) RETURNING *;
+ROLLBACK;
+INSERT INTO fives (id) VALUES (3) RETURNING *;
+DROP TABLE fives, fives_like, fives_child;
+DROP DOMAIN five;
