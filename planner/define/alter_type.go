@@ -34,7 +34,9 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Generated != nil && x.Expr != nil {
 		return pgerror.New("42611", "cannot specify USING when altering type of generated column").WithDetail("Column %q is a generated column.", c.Name)
 	}
-	if readers := a.binder.readersOf(a.base, i); len(readers) > 0 && c.Type != to {
+	if readers, err := a.binder.readersOf(a.base, i); err != nil {
+		return err
+	} else if len(readers) > 0 && c.Type != to {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("rule _RETURN on %s depends on column \"%s\"", readers[0].name, c.Name)
 	}

@@ -128,70 +128,30 @@ func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 type drop struct {
 	*binder
 	spec    catalog.Drop
-	roots   []string // what the statement names, as messages have it
+	roots   []dependent // what the statement names
 	notices []plan.Notice
 }
 
 func (d *drop) table(t *catalog.Table) {
 	if !slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
 		d.spec.Tables = append(d.spec.Tables, refOf(t))
-		d.roots = append(d.roots, d.described(t))
+		d.roots = append(d.roots, d.tableDependent(t))
 	}
 }
 
 func (d *drop) schema(s *catalog.Schema) {
 	if !slices.ContainsFunc(d.spec.Schemas, func(r catalog.SchemaRef) bool { return r.ID == s.ID }) {
 		d.spec.Schemas = append(d.spec.Schemas, catalog.SchemaRef{ID: s.ID, Version: s.Version})
-		d.roots = append(d.roots, "schema "+s.Name)
+		d.roots = append(d.roots, dependent{dependentID: dependentID{oid: s.ID}, name: "schema " + s.Name, schema: s})
 	}
 }
 
-// dependent is something that goes with what is dropped.
-type dependent struct {
-	table *catalog.Table // nil: a foreign key, which ends with the table that it refers to
-	name  string         // as messages have it
-	on    string
-	// definition goes, or a part of a table that stays, which remove takes from it.
-	definition *catalog.Definition
-	partOf     *catalog.Table
-	remove     func(*alterer) error
-	// ofDomain says that it is a condition or the default of a domain: these are not dropped with a type.
-	ofDomain bool
-}
-
-// dependents lists what depends on what is dropped and is not dropped itself, in PostgreSQL's
-// order.
-func (d *drop) dependents() (list []dependent) {
-	for i := len(d.spec.Schemas) - 1; i >= 0; i-- {
-		schema, first := d.spec.Schemas[i].ID, len(list)
-		for name, t := range d.Config.Catalog.Names {
-			if name.Schema == schema && !slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
-				list = append(list, dependent{table: t, name: d.described(t), on: "schema " + d.SchemaName(schema)})
-			}
-		}
-		slices.SortFunc(list[first:], func(a, b dependent) int { return int(int64(a.table.OID) - int64(b.table.OID)) })
+// definition adds a definition to what is dropped.
+func (d *drop) definition(x *catalog.Definition) {
+	if !slices.Contains(d.spec.Definitions, x.Ref()) {
+		d.spec.Definitions = append(d.spec.Definitions, x.Ref())
+		d.roots = append(d.roots, d.definitionDependent(x))
 	}
-	for _, x := range slices.Clone(list) {
-		list = d.viewsOf(x.table, list)
-	}
-	for _, ref := range d.spec.Tables {
-		list = d.viewsOf(d.Config.Catalog.Tables[ref.ID], list)
-	}
-	goes, definitions := d.definitionsThatGo()
-	list = d.viewsOfTypes(goes, list)
-	gone := slices.Clone(d.spec.Tables)
-	for _, x := range list {
-		gone = append(gone, refOf(x.table))
-	}
-	for _, ref := range gone {
-		parent := d.Config.Catalog.Tables[ref.ID]
-		for _, r := range d.Config.Catalog.Referrers(parent) {
-			if !slices.ContainsFunc(gone, func(ref catalog.TableRef) bool { return ref.ID == r.Table.ID }) {
-				list = append(list, dependent{name: "constraint " + r.Key.Name + " on table " + d.Shown(r.Table), on: "table " + d.Shown(parent)})
-			}
-		}
-	}
-	return append(list, d.definitionDependents(goes, definitions, gone)...)
 }
 
 // mostListed bounds what a message lists.
@@ -206,7 +166,10 @@ func listed(lines []string) string {
 }
 
 func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
-	list := d.dependents()
+	list, err := d.dependentsOf(d.roots...)
+	if err != nil {
+		return nil, err
+	}
 	lines := make([]string, len(list))
 	if len(list) > 0 && !cascade {
 		for i, x := range list {
@@ -214,7 +177,7 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 		err := pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop desired object(s) because other objects depend on them")
 		if len(d.roots) == 1 {
-			err.Message = "cannot drop " + d.roots[0] + " because other objects depend on it"
+			err.Message = "cannot drop " + d.roots[0].name + " because other objects depend on it"
 		}
 		return nil, d.Denied(err.WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too."))
 	}

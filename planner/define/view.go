@@ -1,15 +1,11 @@
 package define
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/datum"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/internal/session"
@@ -321,72 +317,21 @@ func (a *alterer) setViewOptions(x *ast.SetOptions) error {
 	return a.binder.setWritable(a.table)
 }
 
-// viewsOf are the views that read tables which are dropped, and the views that read these, but for
-// those that are dropped anyway. PostgreSQL lists them in this order.
-func (d *drop) viewsOf(t *catalog.Table, listed []dependent) []dependent {
-	for _, v := range d.Config.Catalog.ViewsOf(t.OID) {
-		listed = d.listView(v, d.described(t), listed)
-	}
-	return listed
-}
-
-// listView lists a view that depends on something, and the views that read it, unless it is dropped anyway.
-func (d *drop) listView(v *catalog.Table, on string, listed []dependent) []dependent {
-	if slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == v.ID }) ||
-		slices.ContainsFunc(listed, func(x dependent) bool { return x.table == v }) {
-		return listed
-	}
-	return d.viewsOf(v, append(listed, dependent{table: v, name: d.described(v), on: on}))
-}
-
-// viewsOfTypes lists the views of this database that have types which go.
-func (d *drop) viewsOfTypes(goes map[object.OID]bool, listed []dependent) []dependent {
-	snap := d.Config.Catalog
-	citext := snap.Type(datum.CIText) // it is not among the definitions
-	needed := make(map[*catalog.Table]*catalog.Definition)
-	for _, v := range snap.Tables {
-		if v.View == nil || snap.SchemaByID(v.Schema) == nil {
-			continue
-		}
-		var types []*catalog.Definition
-		for _, u := range v.View.Uses {
-			if types = append(types, snap.Definitions[u.Type]); citext != nil && u.Type == citext.OID {
-				types = append(types, citext)
-			}
-		}
-		for _, c := range v.Columns {
-			types = append(types, snap.Type(c.Type))
-		}
-		if i := slices.IndexFunc(types, func(x *catalog.Definition) bool { return x != nil && goes[x.OID] }); i >= 0 {
-			needed[v] = types[i]
-		}
-	}
-	for _, v := range slices.SortedFunc(maps.Keys(needed), func(a, b *catalog.Table) int { return cmp.Compare(a.OID, b.OID) }) {
-		listed = d.listView(v, d.describedDefinition(needed[v]), listed)
-	}
-	return listed
-}
-
-// described is a table as messages have it.
-func (d *drop) described(t *catalog.Table) string { return t.Kind() + " " + d.Shown(t) }
-
-// readersOf are the views that read a column, in the order in which they would be dropped.
-func (b *binder) readersOf(t *catalog.Table, column int) (list []dependent) {
-	d := &drop{binder: b}
-	for _, v := range b.Config.Catalog.ViewsOf(t.OID) {
-		if v.View.Reads(t.OID, column) {
-			list = append(list, dependent{table: v, name: d.described(v), on: "column " + t.Columns[column].Name + " of table " + b.Shown(t)})
-			list = d.viewsOf(v, list)
-		}
-	}
-	return list
+// readersOf are the views that read a column, and those that read these, in the order in which they would be dropped.
+func (b *binder) readersOf(t *catalog.Table, column int) ([]dependent, error) {
+	list, err := b.dependentsOf(b.columnDependent(t, column))
+	return slices.DeleteFunc(list, func(x dependent) bool { return x.table == nil }), err
 }
 
 // freeOfViews drops the views that read a column, or refuses to drop the column.
 func (a *alterer) freeOfViews(column int, cascade bool) error {
-	list := a.binder.readersOf(a.base, column)
-	if len(list) == 0 {
+	if column >= len(a.base.Columns) { // the statement has added it
 		return nil
+	}
+	list, err := a.binder.readersOf(a.base, column)
+	list = slices.DeleteFunc(list, func(x dependent) bool { return slices.Contains(a.plan.Drop.Tables, refOf(x.table)) }) // with another column
+	if err != nil || len(list) == 0 {
+		return err
 	}
 	lines := make([]string, len(list))
 	for i, x := range list {

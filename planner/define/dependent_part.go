@@ -1,0 +1,260 @@
+package define
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// partDependent is a part of a table, which goes unmentioned with that, or with one of some columns.
+func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, columns ...int) dependent {
+	x := dependent{dependentID: id, name: name, partOf: t, within: []dependentID{{oid: t.OID}}}
+	for _, c := range columns {
+		x.within = append(x.within, columnID(t, c))
+	}
+	return x
+}
+
+func (b *binder) columnDependent(t *catalog.Table, column int) dependent {
+	name := t.Columns[column].Name
+	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.Shown(t))
+	x.remove = func(a *alterer) error {
+		return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: name}, Cascade: true, IfExists: true})
+	}
+	return x
+}
+
+func (b *binder) defaultDependent(t *catalog.Table, column int) dependent {
+	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.Shown(t)
+	x := b.partDependent(t, dependentID{t.OID, defaultPart, column}, name, column)
+	x.remove = func(a *alterer) error {
+		c := &a.table.Columns[column]
+		c.Default, c.Serial, c.Sequence, a.changed = nil, false, 0, true
+		return nil
+	}
+	return x
+}
+
+func (b *binder) checkDependent(t *catalog.Table, i int) dependent {
+	name := t.Checks[i].Name
+	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Shown(t), columnsIn(t.Checks[i].Expr)...)
+	x.remove = func(a *alterer) error {
+		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.Check) bool { return o.Name == name }), true
+		return nil
+	}
+	return x
+}
+
+func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependent {
+	name := "index " + strings.TrimSuffix(b.Shown(t), t.Name) + index.Name
+	x := b.partDependent(t, dependentID{oid: index.OID}, name, index.Reads...)
+	x.remove = func(a *alterer) error {
+		if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == index.OID }); i >= 0 {
+			return a.removeIndex(i, true, name)
+		}
+		return nil
+	}
+	return x
+}
+
+func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
+	name := t.Security.Policies[i].Name
+	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Shown(t))
+	x.remove = func(a *alterer) error {
+		named := func(o catalog.RowPolicy) bool { return o.Name == name }
+		a.table.Security.Policies, a.changed = slices.DeleteFunc(a.table.Security.Policies, named), true
+		return nil
+	}
+	return x
+}
+
+// partsReading are the generated columns and the policies of a table that read a column.
+func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
+	for i := range t.Columns {
+		if slices.Contains(columnsIn(storedDefault(t.Columns[i].Generated)...), column) {
+			list = append(list, b.columnDependent(t, i))
+		}
+	}
+	for i, p := range t.Security.Policies {
+		reads := func(c *catalog.Condition) bool {
+			return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(columnsIn(c.Expr), column))
+		}
+		if reads(p.Using) || reads(p.Check) {
+			list = append(list, b.policyDependent(t, i))
+		}
+	}
+	return list
+}
+
+// columnsIn are the columns that some encoded expressions read.
+func columnsIn(stored ...[]byte) (list []int) {
+	findNode(stored, func(x expr.Expr) bool {
+		if c, is := x.(*expr.Column); is {
+			list = append(list, c.Index)
+		}
+		return false
+	})
+	return list
+}
+
+// definitionUsers gathers what needs types and sequences, by the numbers of these.
+type definitionUsers struct {
+	*binder
+	of map[object.OID][]dependent
+}
+
+// usersOfDefinitions finds those of this database: another one may have the same extension.
+func (b *binder) usersOfDefinitions() (map[object.OID][]dependent, error) {
+	snap, u := b.Config.Catalog, definitionUsers{b, make(map[object.OID][]dependent)}
+	if d := snap.Type(datum.CIText); d != nil {
+		u.of[snap.Extension(d.Name).OID] = []dependent{b.definitionDependent(d)}
+	}
+	for _, d := range snap.Definitions {
+		if d.Domain != nil && snap.SchemaByID(d.Schema) != nil {
+			u.domain(d)
+		}
+		if err := b.Interrupted(); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range snap.Tables {
+		if snap.SchemaByID(t.Schema) != nil {
+			u.table(t)
+		}
+		if err := b.Interrupted(); err != nil {
+			return nil, err
+		}
+	}
+	return u.of, nil
+}
+
+func (u definitionUsers) domain(d *catalog.Definition) {
+	u.add(u.ofType(d.Domain.Below()), func() dependent { return u.definitionDependent(d) })
+	stored := storedDefault(d.Domain.Default)
+	for _, c := range d.Domain.Checks {
+		stored = append(stored, c.Expr)
+	}
+	u.add(u.usedIn(stored...), func() dependent {
+		return dependent{dependentID: dependentID{oid: d.OID, kind: checkPart}, name: "an expression of " + u.describedDefinition(d), ofDomain: true, within: []dependentID{{oid: d.OID}}}
+	})
+}
+
+func (u definitionUsers) table(t *catalog.Table) {
+	view := func() dependent { return u.tableDependent(t) }
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Dropped {
+			continue
+		}
+		typ, column := c.Type, func() dependent { return u.columnDependent(t, i) }
+		if c.Domain != nil {
+			typ = c.Domain.Type()
+		}
+		if t.View != nil {
+			column = view
+		}
+		u.add(append(u.ofType(typ), u.usedIn(storedDefault(c.Generated)...)...), column)
+		u.add(append(u.usedIn(storedDefault(c.Default)...), use{oid: c.Sequence}), func() dependent { return u.defaultDependent(t, i) })
+	}
+	if t.View != nil {
+		for _, name := range t.View.Uses {
+			u.add([]use{{oid: name.Type}}, view)
+		}
+	}
+	for i := range t.Checks {
+		u.add(u.usedIn(t.Checks[i].Expr), func() dependent { return u.checkDependent(t, i) })
+	}
+	for i := range t.Indexes {
+		u.add(u.usedIn(storedInIndex(&t.Indexes[i])...), func() dependent { return u.indexDependent(t, &t.Indexes[i]) })
+	}
+	for i, p := range t.Security.Policies {
+		u.add(u.usedIn(storedConditions(p.Using, p.Check)...), func() dependent { return u.policyDependent(t, i) })
+	}
+}
+
+// use is that of a sequence, of a type, or of its arrays.
+type use struct {
+	oid   object.OID // 0: of none
+	array bool
+}
+
+// add notes a user. Few use anything, so it is made when it is needed.
+func (u definitionUsers) add(uses []use, user func() dependent) {
+	for _, of := range uses {
+		if of.oid != 0 {
+			x := user()
+			x.byArray = of.array
+			u.of[of.oid] = append(u.of[of.oid], x)
+		}
+	}
+}
+
+// ofType is the use of a type; none where it is not a user's or an extension's.
+func (u definitionUsers) ofType(t datum.Type) []use {
+	if d := u.Config.Catalog.Type(t); d != nil {
+		return []use{{d.OID, t.IsArray()}}
+	}
+	return nil
+}
+
+// usedIn are the types of which some encoded expressions have values, and the sequences that they name, each once.
+func (u definitionUsers) usedIn(stored ...[]byte) (list []use) {
+	findNode(stored, func(x expr.Expr) bool {
+		uses := u.ofType(x.Type())
+		switch x := x.(type) {
+		case *expr.Domain:
+			uses = u.ofType(datum.Type{OID: x.OID, Mod: -1})
+		case *expr.Const:
+			if x.Typ.Is(datum.RegClass) && !x.Value.IsNull() {
+				uses = []use{{oid: object.OID(x.Value.Int())}}
+			}
+		}
+		if len(uses) > 0 && !slices.Contains(list, uses[0]) {
+			list = append(list, uses[0])
+		}
+		return false
+	})
+	return list
+}
+
+// alterTables takes their parts from the tables that stay.
+func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err error) {
+	var alterers []*alterer
+	for _, x := range list {
+		if x.remove == nil {
+			continue
+		}
+		at := slices.IndexFunc(alterers, func(a *alterer) bool { return a.base.OID == x.partOf.OID })
+		if at < 0 {
+			d.Use(x.partOf)
+			at, alterers = len(alterers), append(alterers, newAlterer(d.binder, x.partOf))
+		}
+		if err := x.remove(alterers[at]); err != nil {
+			return nil, err
+		}
+	}
+	early := map[object.TableID]bool{} // views go before the columns that they read
+	for _, a := range alterers {
+		if err := a.finish(d.Context); err != nil {
+			return nil, err
+		}
+		if len(a.plan.Altered) > 0 { // they may be among the others
+			return nil, pgerror.NotSupported("dropping what a column is made of that a foreign key refers to, with CASCADE")
+		}
+		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })
+		for _, v := range views {
+			early[v.ID] = true
+		}
+		a.plan.Drop.Tables, a.plan.Notices = views, nil
+		changes = append(changes, a.plan)
+	}
+	d.spec.Tables = slices.DeleteFunc(d.spec.Tables, func(t catalog.TableRef) bool { return early[t.ID] })
+	return changes, nil
+}

@@ -1,0 +1,28 @@
+-- What depends on what is dropped is named, in PostgreSQL's order.
+\set VERBOSITY default
+CREATE SCHEMA plant;
+CREATE TYPE plant.kind AS ENUM ('herb', 'tree');
+CREATE SEQUENCE plant.numbers;
+CREATE TABLE plant.beds (id serial PRIMARY KEY, kind plant.kind);
+CREATE VIEW plant.all_beds AS SELECT id FROM plant.beds;
+CREATE DOMAIN sort AS plant.kind;
+CREATE TABLE seeds (id int PRIMARY KEY, one plant.kind UNIQUE CHECK (one <> 'tree'), other plant.kind, many plant.kind[], sort sort, bed int REFERENCES plant.beds);
+CREATE VIEW herbs AS SELECT id FROM seeds WHERE one IS NULL;
+CREATE VIEW few_herbs AS SELECT id FROM herbs;
+CREATE VIEW sorted AS SELECT sort IS NULL AS unsorted FROM seeds;
+CREATE VIEW both_beds AS SELECT id FROM plant.beds JOIN plant.all_beds USING (id);
+CREATE TABLE labels (id int, label text DEFAULT 'No. ' || nextval('plant.numbers'));
+DROP SEQUENCE plant.numbers;
+DROP TABLE plant.beds;
+DROP TABLE labels, plant.beds;
+DROP TYPE plant.kind;
+DROP SCHEMA plant;
+BEGIN;
+DROP TYPE plant.kind CASCADE;
+\d seeds
+ROLLBACK;
+DROP SCHEMA plant CASCADE;
+\d seeds
+\dv
+INSERT INTO labels (id) VALUES (1) RETURNING *;
+DROP TABLE seeds, labels;
