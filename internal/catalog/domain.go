@@ -104,10 +104,15 @@ func SameConditions(a, b []Check) bool {
 
 // Value makes an expression refuse what is no value of the type.
 func (d *ColumnDomain) Value(x expr.Expr) (expr.Expr, error) {
-	checks := d.Checks
-	if len(checks) == 0 {
+	if len(d.Checks) == 0 {
 		return x, nil
 	}
+	return d.Cast(x)
+}
+
+// Cast is Value that names the domain also where that has no conditions.
+func (d *ColumnDomain) Cast(x expr.Expr) (expr.Expr, error) {
+	checks := d.Checks
 	list := make([]expr.DomainCheck, len(checks))
 	for i, c := range checks {
 		list[i].Name = c.Name

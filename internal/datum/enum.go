@@ -12,6 +12,14 @@ const (
 // EnumOID is the number of the enum that is the n-th thing in the catalog.
 func EnumOID(n uint32) uint32 { return firstUserType | n<<1&(firstUserType-1) }
 
+// CatalogNumber is n for the EnumOID of n. Other numbers of the catalog are their own.
+func CatalogNumber(oid uint32) uint32 {
+	if oid < firstUserType {
+		return oid
+	}
+	return oid &^ firstUserType >> 1
+}
+
 // IsEnum reports whether the type is an enum.
 func (t Type) IsEnum() bool { return t.OID >= firstUserType && t.OID < endUserTypes && t.OID&1 == 0 }
 

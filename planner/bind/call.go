@@ -209,6 +209,9 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	if x, err = b.castTo(x, t, e, e.X); err != nil || domain == nil {
 		return x, err
 	}
+	if p.KeepsDomains && len(domain.Checks) == 0 {
+		return domain.Cast(x)
+	}
 	return b.ofDomain(x, domain)
 }
 

@@ -29,6 +29,8 @@ type Clause struct {
 	NoParams *pgerror.Error
 	// noQueries is the error for a subquery; nil allows them.
 	NoQueries *pgerror.Error
+	// KeepsDomains keeps casts to domains that have no conditions: the expression is stored, and they may get some, or be dropped.
+	KeepsDomains bool
 	// once refuses queries that have to be run for each row. Of IN and EXISTS it makes such that have not.
 	once bool
 	// near is a table whose columns can be mistaken for reachable ones.

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -145,10 +146,13 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 		if err := a.Interrupted(); err != nil {
 			return nil, err
 		}
-		if !same && castsTo(t, checks) {
-			return nil, pgerror.NotSupported("ALTER DOMAIN while a definition of table \"%s\" casts to it", t.Name)
-		}
 		var next *catalog.Table
+		if !same && castsTo(storedIn(t), checks) {
+			next = clone(t)
+			if err := recast(next, checks); err != nil {
+				return nil, err
+			}
+		}
 		var columns []int
 		for i := range t.Columns {
 			c := &t.Columns[i]
@@ -213,14 +217,66 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.Violation,
 	return v, err
 }
 
-// castsTo reports whether an expression that a table's definition has makes values of one of some domains: it has the conditions, too.
-func castsTo(t *catalog.Table, domains map[object.OID][]catalog.Check) bool {
-	return findNode(storedIn(t), func(x expr.Expr) (found bool) {
+// castsTo reports whether one of some encoded expressions makes values of one of some domains: it has the conditions, too.
+func castsTo(stored [][]byte, domains map[object.OID][]catalog.Check) bool {
+	return findNode(stored, func(x expr.Expr) (found bool) {
 		if d, is := x.(*expr.Domain); is {
-			_, found = domains[catalog.TypeNumber(datum.Type{OID: d.OID, Mod: -1})]
+			_, found = domains[castDomain(d).OID]
 		}
 		return found
 	})
+}
+
+// castDomain is the domain of a cast, without its conditions.
+func castDomain(d *expr.Domain) *catalog.ColumnDomain {
+	t := datum.Type{OID: d.OID, Mod: -1}
+	return &catalog.ColumnDomain{OID: catalog.TypeNumber(t), Array: t.IsArray()}
+}
+
+// recast gives the casts to some domains their new conditions, in the defaults and checks of a table. Elsewhere it refuses them.
+func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error) {
+	rest := *t
+	rest.Columns, rest.Checks = slices.Clone(t.Columns), nil
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Default != nil && err == nil {
+			value := *c.Default
+			c.Default, rest.Columns[i].Default = &value, nil
+			value.Expr, err = recastIn(value.Expr, domains)
+		}
+	}
+	for i := 0; i < len(t.Checks) && err == nil; i++ {
+		t.Checks[i].Expr, err = recastIn(t.Checks[i].Expr, domains)
+	}
+	if err == nil && castsTo(storedIn(&rest), domains) {
+		return pgerror.NotSupported("ALTER DOMAIN while a definition of table \"%s\" casts to it", t.Name)
+	}
+	return err
+}
+
+func recastIn(encoded []byte, domains map[object.OID][]catalog.Check) ([]byte, error) {
+	x, err := expr.Decode(encoded)
+	if err != nil {
+		return nil, err
+	}
+	size := 0
+	x, err = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+		cast, is := x.(*expr.Domain)
+		if !is {
+			return x, nil
+		}
+		to := castDomain(cast)
+		if to.Checks, is = domains[to.OID]; !is {
+			return x, nil
+		}
+		if size += checksSize(to.Checks); size > maxDefinition {
+			return nil, errLargeExpr()
+		}
+		return to.Cast(cast.Arg)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return bind.Stored(x)
 }
 
 // storedIn are the encoded expressions of a table's definition.

@@ -54,7 +54,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		}
 		a.refill(i, value)
 	}
-	if err := retypeDefault(c, to); err != nil {
+	if err := a.binder.retypeDefault(c, to); err != nil {
 		return err
 	}
 	if c.Collation, err = collation(x.Collation, to); err != nil {
@@ -149,7 +149,7 @@ func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 }
 
 // retypeDefault gives the default of a column its new type, or the expression that generates it.
-func retypeDefault(c *catalog.Column, to datum.Type) error {
+func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	d, what := &c.Default, "default"
 	if c.Generated != nil {
 		d, what = &c.Generated, "generation expression"
@@ -172,10 +172,7 @@ func retypeDefault(c *catalog.Column, to datum.Type) error {
 	if !expr.CanCoerce(x.Type(), to, expr.Assignment) {
 		return pgerror.New(pgerror.DatatypeMismatch, "%s for column %q cannot be cast automatically to type %s", what, c.Name, to.WithMod(-1))
 	}
-	if x, err = expr.Coerce(x, to, expr.Assignment); err == nil {
-		x, err = expr.Fold(x)
-	}
-	if err != nil {
+	if x, err = b.assigned(x, to); err != nil {
 		return err
 	}
 	if c.Generated != nil && (expr.VolatilityOf(x) != expr.Immutable || expr.NeedsSession(x)) {

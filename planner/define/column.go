@@ -225,7 +225,7 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 
 // columnDefault binds a DEFAULT; nil for NULL, which is none unless it overrides that of a domain.
 func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.Default, error) {
-	p := &bind.Clause{Name: "DEFAULT expressions", NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
+	p := &bind.Clause{Name: "DEFAULT expressions", KeepsDomains: true, NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
 		NoColumns: pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
 		NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
 	x, err := b.Expr(e, p)
@@ -236,15 +236,25 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "column %q is of type %s but default expression is of type %s",
 			c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 	}
-	if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
+	if x, err = b.assigned(x, c.Type); err != nil {
 		return nil, bind.At(err, e)
-	}
-	if x, err = b.fold(x); err != nil {
-		return nil, err
 	}
 	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() && (c.Domain == nil || c.Domain.Array) {
 		return nil, nil
 	}
 	encoded, err := bind.Stored(x)
 	return &catalog.Default{Text: strings.TrimSpace(text), Expr: encoded}, err
+}
+
+// assigned is a default as a column of a type gets it. Only a constant is converted at once: clients are shown what they have
+// written, and the types that this needs are known.
+func (b *binder) assigned(value expr.Expr, to datum.Type) (expr.Expr, error) {
+	x, err := expr.Coerce(value, to, expr.Assignment)
+	if err != nil {
+		return nil, err
+	}
+	if _, constant := value.(*expr.Const); constant {
+		return b.fold(x)
+	}
+	return x, checkExprSize(x)
 }

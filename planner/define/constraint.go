@@ -216,7 +216,7 @@ func (d *definer) checks() error {
 
 func (d *definer) check(con *ast.Constraint) error {
 	t := d.table
-	p := &bind.Clause{Name: "check constraints", NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(t),
+	p := &bind.Clause{Name: "check constraints", KeepsDomains: true, NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in check constraint"), Scope: bind.RowScope(t),
 		NoParams: pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a check constraint")}
 	x, err := d.binder.Condition(con.Expr, "CHECK", p)
 	if err != nil {

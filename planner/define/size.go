@@ -138,15 +138,25 @@ func namesSize(n *catalog.NamedTable) int {
 	return size
 }
 
-// fold computes what is constant in an expression of a definition. It refuses one that none has room for, before
-// that is taken apart and encoded.
+// fold computes what is constant in an expression of a definition.
 func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
 	x, err := (&expr.Folder{Interrupt: b.Context}).Fold(x)
-	if err == nil && expr.Size(x) > maxDefinition/2 { // a node takes two bytes at least
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").
-			WithDetail("A definition can have %d bytes.", maxDefinition)
+	if err != nil {
+		return nil, err
 	}
-	return x, err
+	return x, checkExprSize(x)
+}
+
+// checkExprSize refuses an expression that no definition has room for, before that is taken apart and encoded.
+func checkExprSize(x expr.Expr) error {
+	if expr.Size(x) > maxDefinition/2 { // a node takes two bytes at least
+		return errLargeExpr()
+	}
+	return nil
+}
+
+func errLargeExpr() error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "the expression is too large").WithDetail("A definition can have %d bytes.", maxDefinition)
 }
 
 // textSize is that of a text which is cut at names.
