@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -236,7 +237,11 @@ func (e *Const) format(p *printer) {
 		p.put(QuoteLiteral(e.Value.Text()))
 		return
 	}
-	p.put(QuoteLiteral(textOf(nil, e.Value, typ)), "::", p.sqlType(typ))
+	text := textOf(nil, e.Value, typ)
+	if typ.IsOIDAlias() && p.names != nil {
+		text = cmp.Or(p.names.NameOf(typ, uint32(e.Value.Int())), text)
+	}
+	p.put(QuoteLiteral(text), "::", p.sqlType(typ))
 }
 
 // sqlType is a type's name as it can be parsed again.
@@ -303,7 +308,7 @@ func (c *Call) format(p *printer) {
 		p.put("EXTRACT(", QuoteIdent(c.Args[0].(*Const).Value.Text()), " FROM ")
 		p.expr(c.Args[1])
 		p.put(")")
-	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]):
+	case p.definition && c.Fn.Session && len(c.Args) == 1 && c.Fn.Name == "nextval" && isConst(c.Args[0]) && c.Args[0].Type().IsString():
 		p.put("nextval(", QuoteLiteral(textOf(nil, c.Args[0].(*Const).Value, datum.Text)), "::regclass)")
 	default:
 		p.put(p.functionName(c.Fn.Name), "(")

@@ -229,6 +229,9 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		NoColumns: pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
 		NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
 	x, err := b.Expr(e, p)
+	if err == nil {
+		x, err = b.numberSequences(x)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -161,7 +161,7 @@ func (u definitionUsers) table(t *catalog.Table) {
 			column = view
 		}
 		u.add(append(u.ofType(typ), u.usedIn(storedDefault(c.Generated)...)...), column)
-		u.add(append(u.usedIn(storedDefault(c.Default)...), use{oid: c.Sequence}), func() dependent { return u.defaultDependent(t, i) })
+		u.add(u.usedByDefault(c), func() dependent { return u.defaultDependent(t, i) })
 	}
 	if t.View != nil {
 		for _, name := range t.View.Uses {
@@ -197,20 +197,28 @@ func (u definitionUsers) add(uses []use, user func() dependent) {
 }
 
 // ofType is the use of a type; none where it is not a user's or an extension's.
-func (u definitionUsers) ofType(t datum.Type) []use {
-	if d := u.Config.Catalog.Type(t); d != nil {
+func (b *binder) ofType(t datum.Type) []use {
+	if d := b.Config.Catalog.Type(t); d != nil {
 		return []use{{d.OID, t.IsArray()}}
 	}
 	return nil
 }
 
+// usedByDefault are the sequences and types that the default of a column needs.
+func (b *binder) usedByDefault(c *catalog.Column) []use {
+	if c.Serial {
+		return []use{{oid: c.Sequence}}
+	}
+	return b.usedIn(storedDefault(c.Default)...)
+}
+
 // usedIn are the types of which some encoded expressions have values, and the sequences that they name, each once.
-func (u definitionUsers) usedIn(stored ...[]byte) (list []use) {
+func (b *binder) usedIn(stored ...[]byte) (list []use) {
 	findNode(stored, func(x expr.Expr) bool {
-		uses := u.ofType(x.Type())
+		uses := b.ofType(x.Type())
 		switch x := x.(type) {
 		case *expr.Domain:
-			uses = u.ofType(datum.Type{OID: x.OID, Mod: -1})
+			uses = b.ofType(datum.Type{OID: x.OID, Mod: -1})
 		case *expr.Const:
 			if x.Typ.Is(datum.RegClass) && !x.Value.IsNull() {
 				uses = []use{{oid: object.OID(x.Value.Int())}}

@@ -122,9 +122,9 @@ func (a *alterer) freeOfDefaults(column int, cascade bool) error {
 			for i := range t.Columns {
 				c := &t.Columns[i]
 				switch own := t == a.table; {
-				case own && i == column || c.Dropped || !c.Serial || c.Sequence != seq.OID:
+				case own && i == column || c.Dropped || !slices.Contains(a.binder.usedByDefault(c), use{oid: seq.OID}):
 				case cascade && own:
-					c.Serial, c.Sequence = false, 0
+					c.Serial, c.Sequence, c.Default = false, 0, nil
 				case cascade:
 					return pgerror.NotSupported("dropping a column whose sequence another table uses, with CASCADE")
 				default:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -358,4 +359,24 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 		d.definition(seq)
 	}
 	return d.plan("DROP SEQUENCE", s.Cascade)
+}
+
+// numberSequences has the calls in a default know their sequences by number: these may be renamed, and others have other search
+// paths. One that is not there yet, since the statement makes it, stays a name.
+func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
+	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
+		call, ok := x.(*expr.Call)
+		if !ok || call.Fn.Name != "nextval" && call.Fn.Name != "currval" {
+			return x, nil
+		}
+		name, ok := call.Args[0].(*expr.Const)
+		if !ok || !name.Typ.Is(datum.Text) || name.Value.IsNull() {
+			return x, nil
+		}
+		class, err := expr.ReadLiteral(name.Value.Text(), datum.RegClass, b.Config.Format)
+		if err != nil {
+			return x, b.Interrupted()
+		}
+		return expr.NewFunction(call.Fn.Name, expr.NewConst(class, datum.RegClass))
+	})
 }

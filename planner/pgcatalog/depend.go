@@ -51,10 +51,32 @@ func pgDepend(r *rows) {
 		}
 	}
 	for _, d := range r.domains() { // dumps have types in the order of their names otherwise
-		if base := r.Type(d.Domain.Below()); base != nil && !r.depend([]dependency{{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"}}) {
+		list := r.defaultDependencies(typeRelation, uint32(d.OID), d.Domain.Default)
+		if base := r.Type(d.Domain.Below()); base != nil {
+			list = append(list, dependency{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"})
+		}
+		if !r.depend(list) {
 			return
 		}
 	}
+}
+
+// defaultDependencies has something depend on the relations that its default names, which may be nil.
+func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (list []dependency) {
+	if d == nil {
+		return nil
+	}
+	x, err := expr.Decode(d.Expr)
+	if err != nil {
+		return nil
+	}
+	expr.Walk(x, func(e expr.Expr) bool {
+		if c, ok := e.(*expr.Const); ok && c.Typ.Is(datum.RegClass) && !c.Value.IsNull() && s.class(oidOf(c.Value)) != nil {
+			list = append(list, dependency{class, object, classRelation, oidOf(c.Value), 0, "n"})
+		}
+		return true
+	})
+	return list
 }
 
 // serverDependencies has schema ssmr belong to the extension that every database has: pg_dump leaves out
@@ -137,6 +159,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		if t.Columns[i].Serial {
 			list = append(list, dependency{attrdefRelation, def, classRelation, uint32(t.Columns[i].Sequence), 0, "n"})
 		}
+		list = append(list, s.defaultDependencies(attrdefRelation, def, t.Columns[i].Default)...)
 	}
 	if !t.HiddenKey() {
 		for _, k := range t.PrimaryKey {

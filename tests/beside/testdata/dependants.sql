@@ -60,3 +60,12 @@ CREATE INDEX ON wall (id) WHERE one = 'a';
 ALTER TABLE wall DROP one, ALTER two DROP DEFAULT, ALTER two TYPE text;
 DROP TYPE shade;
 DROP TABLE wall;
+-- A default knows its sequence under any name, also within an expression.
+CREATE TABLE tickets (id serial, n int);
+ALTER TABLE tickets ADD label text DEFAULT 'T' || nextval('tickets_id_seq');
+ALTER SEQUENCE tickets_id_seq RENAME TO ticket_numbers;
+INSERT INTO tickets (n) VALUES (1) RETURNING *;
+ALTER TABLE tickets DROP id;
+ALTER TABLE tickets DROP id CASCADE;
+INSERT INTO tickets (n) VALUES (2) RETURNING *;
+DROP TABLE tickets;

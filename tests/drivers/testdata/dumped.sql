@@ -47,3 +47,9 @@ CREATE MATERIALIZED VIEW counted AS SELECT id, email, count(*) FROM users GROUP 
 CREATE TYPE zenith AS ENUM ('low');
 CREATE DOMAIN altitude AS zenith;
 CREATE DOMAIN altitudes AS zenith[];
+
+-- Sequences come before the defaults that name them, whatever they are called.
+CREATE SEQUENCE zz;
+CREATE DOMAIN bill AS text DEFAULT 'B' || nextval('zz');
+CREATE TABLE bills (plain text DEFAULT 'B' || nextval('zz'), typed numeric DEFAULT nextval('zz'::regclass), none bill DEFAULT NULL);
+ALTER SEQUENCE zz RENAME TO zzz;
