@@ -86,6 +86,14 @@ func (d *ColumnDomain) Type() datum.Type {
 	return t
 }
 
+// ColumnOf finds a column by the numbers that clients know it by; nil if there is none.
+func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
+	if t := s.TableByOID(table); t != nil && attribute > 0 && attribute <= len(t.Columns) {
+		return &t.Columns[attribute-1]
+	}
+	return nil
+}
+
 // DefaultOf is the default of a column, or else that of its domain; nil: NULL. Who changes the latter changes the table's version.
 func (s *Snapshot) DefaultOf(c *Column) *Default {
 	if c.Default != nil || c.Domain == nil || c.Domain.Array {

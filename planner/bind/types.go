@@ -206,6 +206,24 @@ func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDom
 	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
 }
 
+// declaredDomain is the domain of a cast or of a column, which their expressions do not tell; nil for all else. These were bound before.
+func (b *Binder) declaredDomain(e ast.Expr, p *Clause) *catalog.ColumnDomain {
+	switch e := e.(type) {
+	case *ast.Cast:
+		_, domain, _ := b.TypeOrDomain(e.Type)
+		return domain
+	case *ast.ColumnRef:
+		if e.Star {
+			return nil
+		}
+		found, _, err := b.findColumn(p.Scope, e)
+		if c := b.Config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
+			return c.Domain
+		}
+	}
+	return nil
+}
+
 // domainOf finds the domain that a type is, or has arrays of; nil: there is none.
 func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
 	if !t.OfUser() {

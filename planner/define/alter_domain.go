@@ -168,6 +168,9 @@ func (a *domainAlterer) tables() (changes []plan.AlteredTable, err error) {
 			}
 			c = &next.Columns[i]
 			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array}
+			if t.IsView() { // it has no rows of its own
+				continue
+			}
 			if c.Domain.Array && a.added != nil {
 				return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot alter type \"%s\" because column \"%s.%s\" uses it", a.old.Name, t.Name, c.Name)
 			}

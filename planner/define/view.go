@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/internal/session"
@@ -189,7 +191,22 @@ func (d *definer) queryColumn(c session.Column) error {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, c.Type)
 	}
 	d.table.Columns = append(d.table.Columns, catalog.Column{Name: c.Name, Type: c.Type})
+	d.declareLike(len(d.table.Columns)-1, c)
 	return nil
+}
+
+// declareLike gives a column the domain and the collation of the one that a query takes its values from.
+func (d *definer) declareLike(i int, of session.Column) {
+	c := &d.table.Columns[i]
+	c.Domain, c.Collation = nil, ""
+	from := d.binder.Config.Catalog.ColumnOf(object.OID(of.Table), int(of.Attribute))
+	if from == nil || from.Type != c.Type {
+		return
+	}
+	c.Domain, c.Collation = from.Domain, from.Collation
+	if !d.table.IsView() && c.CheckDomain(d.binder.Env(), datum.Null) != nil { // the rows of an outer join could not be written
+		c.Domain = nil
+	}
 }
 
 // replaceView gives a view another query, which has the columns of the old one and maybe more.
@@ -212,6 +229,9 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []sess
 		}
 	}
 	d := &definer{binder: b, table: next}
+	for i, c := range had {
+		d.declareLike(slices.IndexFunc(next.Columns, func(o catalog.Column) bool { return o.Name == c.Name }), columns[i])
+	}
 	for _, c := range columns[len(had):] {
 		if err := d.queryColumn(c); err != nil {
 			return nil, err

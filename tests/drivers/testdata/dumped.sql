@@ -53,3 +53,7 @@ CREATE SEQUENCE zz;
 CREATE DOMAIN bill AS text DEFAULT 'B' || nextval('zz');
 CREATE TABLE bills (plain text DEFAULT 'B' || nextval('zz'), typed numeric DEFAULT nextval('zz'::regclass), none bill DEFAULT NULL);
 ALTER SEQUENCE zz RENAME TO zzz;
+
+-- A dump makes such a view twice, and both have to have the same types.
+CREATE TABLE heights (id int PRIMARY KEY, height positive);
+CREATE VIEW heights_counted AS SELECT id, height, count(*) FROM heights GROUP BY id;
