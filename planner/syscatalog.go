@@ -29,11 +29,22 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 		Session: pgcatalog.Session{
 			Actor: s.now.path.of, User: s.now.acting.name, Path: s.now.path.schemas, Database: s.start.Database,
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
-			Deparse: s.deparse, HidesPlacement: func() bool { shown, _ := s.value("ssmr.show_placement"); return shown == "off" },
+			Deparse: s.deparse, Placements: s.shownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage,
 		},
 	}
 	return s.now.path.source
+}
+
+// shownPlacements says of which tables the catalog tells how they are placed. psql shows that to people, below \d.
+func (s *Session) shownPlacements() pgcatalog.Placements {
+	if shown, _ := s.value("ssmr.show_placement"); shown == "off" {
+		return pgcatalog.NoPlacements
+	}
+	if client, _ := s.value("application_name"); client == "psql" {
+		return pgcatalog.AllPlacements
+	}
+	return pgcatalog.ChosenPlacements
 }
 
 // deparse is deparse.View, within the statement's memory.

@@ -79,9 +79,9 @@ func (r *rows) tableClass(c *class) {
 	r.set("relrowsecurity", datum.NewBool(c.table.Security.Enabled))
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
-	if r.HidesPlacement == nil || !r.HidesPlacement() {
+	if r.shownPlacements() != NoPlacements {
 		r.set("reloptions", placementOptions(c.table))
-		r.set("reltablespace", integer(tablespaceOf(c.table)))
+		r.set("reltablespace", integer(r.tablespaceOf(c.table)))
 	}
 }
 

@@ -87,7 +87,10 @@ func (r *rows) database(oid object.OID, name string) bool {
 	return r.pass()
 }
 
-// pgTablespace is pg_tablespace: PostgreSQL's own two, and one for each table that says how it is placed, which tells that.
+// hashTablespace is the number of the tablespace of all tables that do not say how they are placed.
+const hashTablespace = defaultTablespace + 2
+
+// pgTablespace is pg_tablespace: PostgreSQL's own two, and those that tell how tables are placed.
 func pgTablespace(r *rows) {
 	pass := func(oid object.OID, name string) bool {
 		r.set("oid", integer(oid))
@@ -98,20 +101,47 @@ func pgTablespace(r *rows) {
 	if !pass(defaultTablespace, "pg_default") || !pass(defaultTablespace+1, "pg_global") {
 		return
 	}
+	passed := map[object.OID]bool{0: true}
 	for _, c := range r.tables() {
-		if c.table != nil && tablespaceOf(c.table) != 0 && !pass(c.table.OID, tablespaceName(c.table)) {
-			return
+		if oid := r.tablespaceOf(c.table); !passed[oid] {
+			if passed[oid] = true; !pass(oid, tablespaceName(c.table)) {
+				return
+			}
 		}
 	}
 }
 
-// tablespaceOf is the number of a table's tablespace, which is its own; 0 where rows are placed as they are if a table
-// says nothing.
-func tablespaceOf(t *catalog.Table) object.OID {
-	if options := placementOptions(t); options.IsNull() {
+// tablespaceOf is the number of a table's tablespace; 0 where the session is not shown how it is placed. A table that
+// says how has one of its own.
+func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
+	shown := s.shownPlacements()
+	if t == nil || t.IsView() || shown == NoPlacements {
 		return 0
 	}
-	return t.OID
+	if options := placementOptions(t); !options.IsNull() {
+		return t.OID
+	}
+	if shown == AllPlacements {
+		return hashTablespace
+	}
+	return 0
+}
+
+// Placements says of which tables a session is shown how they are placed.
+type Placements uint8
+
+// The choices. Tools that write definitions would name the tablespace of each table, which PostgreSQL does not have.
+const (
+	ChosenPlacements Placements = iota // of those that say it
+	NoPlacements
+	AllPlacements
+)
+
+func (s *Source) shownPlacements() Placements {
+	if s.Placements == nil {
+		return ChosenPlacements
+	}
+	return s.Placements()
 }
 
 // tablespaceName says how a table is placed, for the last line of psql's \d.

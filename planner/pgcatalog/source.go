@@ -47,8 +47,8 @@ type Session struct {
 	Locks    func() ([]advisory.Entry, error)
 	// Deparse writes the query of a view as PostgreSQL does for people, if it can; nil: nobody can.
 	Deparse func(view *catalog.Table) (query string, ok bool)
-	// HidesPlacement reports whether tables are to be shown without the options that PostgreSQL does not know; nil: no.
-	HidesPlacement func() bool
+	// Placements are those that the session is shown; nil: ChosenPlacements.
+	Placements func() Placements
 	// Now is the time that pg_timezone_names is about; nil: it is empty.
 	Now func() time.Time
 	// Usage is what the statements of this node have cost, for pg_stat_statements; nil: nobody counts.

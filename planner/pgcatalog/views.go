@@ -24,7 +24,7 @@ func pgTables(r *rows) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("tablename", text(c.name))
 		r.set("tableowner", text(r.roleName(r.ownerOf(c))))
-		if c.table != nil && tablespaceOf(c.table) != 0 {
+		if r.tablespaceOf(c.table) != 0 {
 			r.set("tablespace", text(tablespaceName(c.table)))
 		}
 		r.set("hasindexes", datum.NewBool(c.table != nil && (!c.table.HiddenKey() || len(c.table.Indexes) > 0)))

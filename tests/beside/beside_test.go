@@ -226,7 +226,7 @@ func TestPsqlPrintsTheSame(t *testing.T) {
 func psql(t *testing.T, dsn, file string) string {
 	t.Helper()
 	cmd := exec.Command("psql", "-X", "-a", "-v", "VERBOSITY=sqlstate", "-f", file, dsn)
-	cmd.Env = append(os.Environ(), "PGOPTIONS="+isolation)
+	cmd.Env = append(os.Environ(), "PGOPTIONS="+isolation+" -c ssmr.show_placement=off") // PostgreSQL has no such footer
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("psql: %v\n%s", err, out)

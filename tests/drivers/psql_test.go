@@ -65,6 +65,27 @@ func TestPsql(t *testing.T) {
 	}
 }
 
+// TestPsqlTellsPlacement holds that \d says of each table how it is placed, and that dumps have no tablespace for that.
+func TestPsqlTellsPlacement(t *testing.T) {
+	got, err := program(t, `CREATE TABLE psql_plain (id int PRIMARY KEY);
+		CREATE TABLE psql_rooms (room int PRIMARY KEY) WITH (placement = 'least_loaded');
+		CREATE VIEW psql_seen AS SELECT 1;
+		\d psql_plain
+		\d psql_rooms
+		\d psql_seen
+		\d psql_plain_pkey
+		\! pg_dump -t psql_plain
+		DROP TABLE psql_plain, psql_rooms;
+		DROP VIEW psql_seen`, "psql", "-XqA", "-f", "-")
+	if err != nil || !strings.Contains(got, "CREATE TABLE public.psql_plain") || !strings.Contains(got, "default_tablespace = ''") {
+		t.Fatalf("%v\n%s", err, got)
+	}
+	footers := regexp.MustCompile(`Tablespace: .*`).FindAllString(got, -1)
+	if want := `Tablespace: "hash", Tablespace: "least_loaded"`; strings.Join(footers, ", ") != want {
+		t.Errorf("the footers should be %s:\n%s", want, got)
+	}
+}
+
 // TestEncodings holds the names of encodings that clients connect with: psql in a
 // terminal without a locale asks for SQL_ASCII, asyncpg has quotes around its name.
 func TestEncodings(t *testing.T) {
