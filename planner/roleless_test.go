@@ -18,6 +18,8 @@ func TestClientWithoutRole(t *testing.T) {
 		{"CREATE TABLE t (id int)", "CREATE TABLE"},
 		{"SELECT current_user || ' ' || pg_has_role('me', 'USAGE') || ' ' || has_table_privilege('reader', 't', 'SELECT')", "me true true"},
 		{"SELECT 'owns ' || (relowner = current_user::regrole) FROM pg_class WHERE relname = 't'", "owns true"},
+		{"SELECT 'super ' || (rolsuper AND usecreatedb) FROM pg_roles, pg_user WHERE rolname = current_user AND usename = rolname", "super true"},
+		{"SELECT 'owners ' || count(*) FROM pg_class JOIN pg_roles r ON r.oid = relowner WHERE relname = 't'", "owners 1"},
 		{"SET ROLE reader", "SET"},
 		{"SELECT pg_has_role('me', 'USAGE')", "42704"},
 		{"SET SESSION AUTHORIZATION reader", "SET"},

@@ -33,6 +33,9 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage,
 		},
 	}
+	if s.login == 0 {
+		s.now.path.source.Guest = s.start.User
+	}
 	return s.now.path.source
 }
 

@@ -1,6 +1,8 @@
 package pgcatalog
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -28,9 +30,23 @@ func pgRoles(r *rows) {
 	r.roles(func(*catalog.Role) datum.Datum { return text("********") })
 }
 
+// guestRole is the number that a client without a role is shown under.
+const guestRole = catalog.Admin + 1
+
+// shownRoles are the roles, and one for a client that has none of its name: tools ask what current_user may do.
+func (s *Source) shownRoles() []catalog.Role {
+	if s.Guest == "" || s.Role(s.Guest) != nil {
+		return s.Roles
+	}
+	guest := catalog.Bootstrap()
+	guest.ID, guest.Name = guestRole, s.Guest
+	return append(slices.Clip(s.Roles), guest)
+}
+
 func (r *rows) roles(secret func(*catalog.Role) datum.Datum) {
-	for i := range r.Roles {
-		role := &r.Roles[i]
+	roles := r.shownRoles()
+	for i := range roles {
+		role := &roles[i]
 		r.set("oid", integer(role.ID))
 		r.set("rolname", text(role.Name))
 		r.set("rolsuper", datum.NewBool(role.Superuser))
@@ -72,8 +88,9 @@ func users(r *rows) {
 	if shadow && !r.forSuperusers() {
 		return
 	}
-	for i := range r.Roles {
-		role := &r.Roles[i]
+	roles := r.shownRoles()
+	for i := range roles {
+		role := &roles[i]
 		if !role.Login {
 			continue
 		}

@@ -27,6 +27,8 @@ type Session struct {
 	Actor *catalog.Actor
 	// User is what the session calls that role. A client that had to prove nothing may have come in under any name.
 	User string
+	// Guest is the name of a client that has come in without a role; empty for others.
+	Guest string
 	// Path are the schemas that names without one are looked up in, pg_catalog among them.
 	Path     []object.OID
 	Database string
