@@ -75,7 +75,7 @@ func (p *parser) commentTarget(c *ast.Comment) (known bool, err error) {
 			return false, err
 		}
 		if p.atWord("domain") && c.On == "constraint" {
-			return false, nil
+			return false, p.unsupported(p.pos(), "COMMENT ON CONSTRAINT of a domain")
 		}
 		c.Name, err = p.qualifiedName()
 		return true, err

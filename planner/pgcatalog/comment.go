@@ -195,10 +195,11 @@ func objDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 		return d, nil
 	}
 	row := builtins("pg_description").byOID[oidOf(a[0])]
-	if row == nil || class != 0 && class != namespaceRelation {
+	at := relations().byName["pg_catalog.pg_description"].index
+	if row == nil || class != 0 && class != oidOf(row[at["classoid"]]) {
 		return datum.Null, nil
 	}
-	return row[relations().byName["pg_catalog.pg_description"].index["description"]], nil
+	return row[at["description"]], nil
 }
 
 // columnDescription is col_description.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/privilege"
 )
 
 // defaultTablespace is the number of pg_default. That of pg_global follows.
@@ -64,6 +65,9 @@ func (r *rows) eachDatabase(pass func(object.OID, string) bool) {
 	if !pass(r.DatabaseOID(), r.Database) {
 		return
 	}
+	if r.DatabaseOID() != catalog.Database && r.FirstDatabase != "" && !pass(catalog.Database, r.FirstDatabase) {
+		return
+	}
 	for _, d := range r.Databases() {
 		if d.OID != r.DatabaseOID() && !pass(d.OID, d.Name) {
 			return
@@ -83,7 +87,13 @@ func (r *rows) database(oid object.OID, name string) bool {
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
-	r.set("datacl", r.acl(e.ACL))
+	usual := privilege.List{
+		{Grantee: e.Owner, Grantor: e.Owner, Rights: catalog.DatabaseClass.All()},
+		{Grantee: privilege.Public, Grantor: e.Owner, Rights: privilege.Temporary | privilege.Connect},
+	}
+	if !slices.Equal(e.ACL, usual) {
+		r.set("datacl", r.acl(e.ACL))
+	}
 	return r.pass()
 }
 

@@ -32,6 +32,8 @@ type Session struct {
 	// Path are the schemas that names without one are looked up in, pg_catalog among them.
 	Path     []object.OID
 	Database string
+	// FirstDatabase is the name of the one that nobody has made; empty where it goes by any.
+	FirstDatabase string
 	// Settings are the run-time parameters, for pg_settings.
 	Settings func() []Setting
 	// Cursors and Prepared are the session's own, for pg_cursors and pg_prepared_statements.

@@ -219,6 +219,18 @@ func TestUnknownDatabase(t *testing.T) {
 	}
 }
 
+// TestDatabasesAreListed holds that the first database is seen from the others, where it has a name.
+func TestDatabasesAreListed(t *testing.T) {
+	if *postgres {
+		t.Skip("about ssmr alone")
+	}
+	first := "postgres://ada@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL + "/test"
+	got, err := program(t, "CREATE DATABASE other;\n\\c other\nSELECT datname FROM pg_database ORDER BY 1", "psql", "-XqAt", "-f", "-", first)
+	if err != nil || got != "other\ntest\n" {
+		t.Errorf("%v\n%s", err, got)
+	}
+}
+
 // fits compares an answer with what is right. libpq tells no SQLSTATE of a login.
 func (l *login) fits(got string) bool {
 	switch {

@@ -28,5 +28,11 @@ CREATE POLICY own ON pair FOR SELECT TO reader USING (a > 0);
 \dRp
 \dP
 \des
+\dL
+\dLS
+\dn+ public
+CREATE DATABASE listed OWNER reader;
+\l listed
+DROP DATABASE listed;
 DROP TABLE shelf, pair, late;
 DROP ROLE reader;
