@@ -116,7 +116,7 @@ func (b *Binder) SchemaName(id object.OID) string { return b.Config.Catalog.Sche
 func (b *Binder) Shown(t *catalog.Table) string {
 	for _, schema := range b.Path() {
 		if found := b.Find(catalog.Name{Schema: schema, Name: t.Name}); found != (Target{}) {
-			if found.Table == t {
+			if found.Table != nil && found.Table.OID == t.OID {
 				return t.Name
 			}
 			break

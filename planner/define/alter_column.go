@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -94,47 +95,54 @@ func (a *alterer) dropColumn(x *ast.DropColumn) error {
 
 // removeColumn takes a column from the table, with what needs it, or is refused for that.
 func (a *alterer) removeColumn(i int, cascade bool) error {
-	t := a.table
-	if err := a.freeOfPolicies(i, cascade); err != nil {
-		return a.binder.Denied(err)
-	}
-	if err := a.freeOfViews(i, cascade); err != nil {
-		return a.binder.Denied(err)
-	}
-	if err := a.freeOfGenerated(i, cascade); err != nil {
+	what := a.binder.columnDependent(a.table, i).name
+	list, err := a.takeColumn(i, cascade)
+	if err != nil {
 		return err
 	}
-	if err := a.freeOfDefaults(i, cascade); err != nil {
-		return err
+	return a.cascadeTo(list, cascade, what)
+}
+
+// cascadeTo tells what has gone with a part of the table, or refuses the statement for that. what is the part as messages have it.
+func (a *alterer) cascadeTo(list []dependent, cascade bool, what string) error {
+	if len(list) > 0 && !cascade {
+		return a.binder.Denied(stillNeeded(what, list))
 	}
-	column := "column " + t.Columns[i].Name + " of table " + a.binder.Shown(a.base)
-	if err := a.freeOfReferrers(func(k *catalog.ForeignKey) bool { return slices.Contains(k.To, i) }, cascade, column, column); err != nil {
-		return err
+	a.plan.Notices = append(a.plan.Notices, cascades(list)...)
+	return nil
+}
+
+// takeColumn takes a column from the table with all that needs it, and lists what of that needs CASCADE. Without that it
+// ends half way where there is any.
+func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
+	t, name := a.table, a.binder.columnDependent(a.table, i).name
+	generated, err1 := a.dropGeneratedFrom(i)
+	views, err2 := a.dropViewsReading(i)
+	policies, err3 := a.dropPoliciesReading(i)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return nil, err
+	}
+	list = slices.Concat(a.dropDefaultsDrawing(i), generated, views, policies)
+	for n := range list {
+		list[n].on = cmp.Or(list[n].on, name)
+	}
+	list = append(list, a.dropReferrers(func(k *catalog.ForeignKey) bool { return slices.Contains(k.To, i) }, name)...)
+	if len(list) > 0 && !cascade {
+		return list, nil
 	}
 	if slices.Contains(t.PrimaryKey, i) {
 		if err := a.dropKey(cascade); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	kept := t.Checks[:0:0]
-	for _, c := range t.Checks {
-		used := map[int]bool{}
-		e, err := expr.Decode(c.Expr)
-		if err != nil {
-			return err
-		}
-		if expr.Columns(e, used); !used[i] {
-			kept = append(kept, c)
-		}
-	}
-	t.Checks = kept
+	t.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c catalog.Check) bool { return slices.Contains(columnsIn(c.Expr), i) })
 	if err := a.dropRelations(i, cascade); err != nil {
-		return err
+		return nil, err
 	}
 	old := t.Columns[i]
 	t.Columns[i] = catalog.Column{Name: fmt.Sprintf("........pg.dropped.%d........", i+1), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.replace = true, true
-	return nil
+	return list, nil
 }
 
 func (a *alterer) renameColumn(x *ast.RenameColumn) error {

@@ -200,7 +200,7 @@ func (b *binder) readers(t *catalog.Table, column int) (list []dependent) {
 	}
 	for _, r := range b.Config.Catalog.Referrers(t) {
 		if column < 0 || slices.Contains(r.Key.To, column) {
-			list = append(list, b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Shown(r.Table), r.Key.Columns...))
+			list = append(list, b.referrerDependent(r))
 		}
 	}
 	return list

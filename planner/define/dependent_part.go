@@ -64,6 +64,10 @@ func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependen
 	return x
 }
 
+func (b *binder) referrerDependent(r catalog.Referrer) dependent {
+	return b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.Name+" on table "+b.Shown(r.Table), r.Key.Columns...)
+}
+
 func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
 	name := t.Security.Policies[i].Name
 	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Shown(t))
@@ -82,15 +86,19 @@ func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
 			list = append(list, b.columnDependent(t, i))
 		}
 	}
-	for i, p := range t.Security.Policies {
-		reads := func(c *catalog.Condition) bool {
-			return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(columnsIn(c.Expr), column))
-		}
-		if reads(p.Using) || reads(p.Check) {
+	for i := range t.Security.Policies {
+		if policyReads(t, i, column) {
 			list = append(list, b.policyDependent(t, i))
 		}
 	}
 	return list
+}
+
+func policyReads(t *catalog.Table, policy, column int) bool {
+	reads := func(c *catalog.Condition) bool {
+		return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(columnsIn(c.Expr), column))
+	}
+	return reads(t.Security.Policies[policy].Using) || reads(t.Security.Policies[policy].Check)
 }
 
 // columnsIn are the columns that some encoded expressions read.
@@ -254,7 +262,7 @@ func (d *drop) alterTables(list []dependent) (changes []*plan.AlterTable, err er
 			return nil, err
 		}
 		if len(a.plan.Altered) > 0 { // they may be among the others
-			return nil, pgerror.NotSupported("dropping what a column is made of that a foreign key refers to, with CASCADE")
+			return nil, pgerror.NotSupported("dropping what a column is made of that another table needs, with CASCADE")
 		}
 		views := slices.DeleteFunc(a.plan.Drop.Tables, func(v catalog.TableRef) bool { return early[v.ID] })
 		for _, v := range views {

@@ -79,66 +79,43 @@ func (a *alterer) generatedFrom(column int) (list []int, err error) {
 	return list, nil
 }
 
-// freeOfGenerated drops the generated columns that read a column which is dropped, or refuses that.
-func (a *alterer) freeOfGenerated(column int, cascade bool) error {
-	list, err := a.generatedFrom(column)
-	if err != nil || len(list) == 0 {
-		return err
-	}
-	shown := a.binder.Shown(a.base)
-	lines := make([]string, len(list))
-	for n, i := range list {
-		lines[n] = "column " + a.table.Columns[i].Name + " of table " + shown
-	}
-	if cascade {
-		a.plan.Notices = append(a.plan.Notices, cascades(lines)...)
-		for _, i := range list {
-			if err := a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: a.table.Columns[i].Name}, Cascade: true}); err != nil {
-				return err
-			}
+// dropGeneratedFrom drops the generated columns that read a column, and lists them with what went with them.
+func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
+	generated, err := a.generatedFrom(column)
+	for _, i := range generated {
+		list = append(list, a.binder.columnDependent(a.table, i))
+		more, err := a.takeColumn(i, true)
+		if err != nil {
+			return nil, err
 		}
-		return nil
+		list = append(list, more...)
 	}
-	name := a.table.Columns[column].Name
-	for n := range lines {
-		lines[n] += " depends on column " + name + " of table " + shown
-	}
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it", name, shown).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	return list, err
 }
 
-// freeOfDefaults sees to it that no other column draws from a sequence that goes with one.
-func (a *alterer) freeOfDefaults(column int, cascade bool) error {
-	snap, shown := a.binder.Config.Catalog, a.binder.Shown(a.base)
-	var lines []string
+// dropDefaultsDrawing drops the defaults of other columns that draw from a sequence which goes with a column, and lists them.
+func (a *alterer) dropDefaultsDrawing(column int) (list []dependent) {
+	snap := a.binder.Config.Catalog
 	for _, seq := range snap.Sequences(a.base) {
 		if seq.Sequence.Owner.Column != column+1 {
 			continue
 		}
-		for _, t := range snap.Tables {
-			if t.OID == a.base.OID {
-				t = a.table
-			}
+		for _, base := range snap.Tables {
+			t := a.now(base)
 			for i := range t.Columns {
-				c := &t.Columns[i]
-				switch own := t == a.table; {
-				case own && i == column || c.Dropped || !slices.Contains(a.binder.usedByDefault(c), use{oid: seq.OID}):
-				case cascade && own:
-					c.Serial, c.Sequence, c.Default = false, 0, nil
-				case cascade:
-					return pgerror.NotSupported("dropping a column whose sequence another table uses, with CASCADE")
-				default:
-					lines = append(lines, "default value for column "+c.Name+" of table "+a.binder.Shown(t)+" depends on "+a.binder.describedDefinition(seq))
+				if c := &t.Columns[i]; t == a.table && i == column || c.Dropped || !slices.Contains(a.binder.usedByDefault(c), use{oid: seq.OID}) {
+					continue
 				}
+				x := a.binder.defaultDependent(t, i)
+				x.on = a.binder.describedDefinition(seq)
+				list = append(list, x)
+				c := &a.changing(base).Columns[i]
+				c.Serial, c.Sequence, c.Default = false, 0, nil
 			}
 		}
 	}
-	if lines == nil {
-		return nil
-	}
-	slices.Sort(lines)
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it", a.table.Columns[column].Name, shown).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	slices.SortFunc(list, listedOrder)
+	return list
 }
 
 // dropExpression makes a generated column one like others.

@@ -170,22 +170,18 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	lines := make([]string, len(list))
 	if len(list) > 0 && !cascade {
-		for i, x := range list {
-			lines[i] = x.name + " depends on " + x.on
+		err := stillNeeded(d.roots[0].name, list)
+		if len(d.roots) > 1 {
+			err.Message = "cannot drop desired object(s) because other objects depend on them"
 		}
-		err := pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop desired object(s) because other objects depend on them")
-		if len(d.roots) == 1 {
-			err.Message = "cannot drop " + d.roots[0].name + " because other objects depend on it"
-		}
-		return nil, d.Denied(err.WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too."))
+		return nil, d.Denied(err)
 	}
-	for i, x := range list {
+	for _, x := range list {
 		if x.ofDomain {
 			return nil, d.Denied(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first."))
 		}
-		if lines[i] = x.name; x.table != nil {
+		if x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, refOf(x.table))
 			d.Use(x.table)
 		}
@@ -199,14 +195,24 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 		}
 	}
 	altered, err := d.alterTables(list)
-	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(lines)...)}}, err
+	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(list)...)}}, err
+}
+
+// stillNeeded refuses to drop something for what depends on it.
+func stillNeeded(what string, list []dependent) *pgerror.Error {
+	lines := make([]string, len(list))
+	for i, x := range list {
+		lines[i] = x.name + " depends on " + x.on
+	}
+	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop %s because other objects depend on it", what).
+		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 }
 
 // cascades says what is dropped with what was named.
-func cascades(names []string) []plan.Notice {
-	lines := make([]string, len(names))
-	for i, name := range names {
-		lines[i] = "drop cascades to " + name
+func cascades(list []dependent) []plan.Notice {
+	lines := make([]string, len(list))
+	for i, x := range list {
+		lines[i] = "drop cascades to " + x.name
 	}
 	switch len(lines) {
 	case 0:

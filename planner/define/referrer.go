@@ -4,38 +4,33 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// freeOfReferrers drops the foreign keys that need a part of the table which is dropped, or refuses that. what is
-// dropped, and on what of it they depend, is for messages.
-func (a *alterer) freeOfReferrers(needs func(k *catalog.ForeignKey) bool, cascade bool, what, on string) error {
-	var lines []string
+// dropReferrers drops the foreign keys that need a part of the table, and lists them. on is that part as messages have it.
+func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on string) (list []dependent) {
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		same := func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID }
-		child := a.now(r.Table)
-		if !needs(r.Key) || !slices.ContainsFunc(child.ForeignKeys, same) { // it is dropped already
+		if !needs(r.Key) || !slices.ContainsFunc(a.now(r.Table).ForeignKeys, same) { // it is dropped already
 			continue
 		}
-		line := "constraint " + r.Key.Name + " on table " + a.binder.Shown(r.Table)
-		if !cascade {
-			lines = append(lines, line+" depends on "+on)
-			continue
-		}
-		lines = append(lines, line)
-		if child == r.Table {
-			a.binder.Use(child)
-			child = clone(child)
-			a.plan.Altered = append(a.plan.Altered, catalog.Change{Base: refOf(r.Table), Table: child})
-		}
+		x := a.binder.referrerDependent(r)
+		x.on = on
+		list = append(list, x)
+		child := a.changing(r.Table)
 		child.ForeignKeys = slices.DeleteFunc(child.ForeignKeys, same)
 	}
-	if cascade || len(lines) == 0 {
-		a.plan.Notices = append(a.plan.Notices, cascades(lines)...)
-		return nil
+	return list
+}
+
+// changing is a table for the statement to change: its own, or another one that it then changes, too.
+func (a *alterer) changing(t *catalog.Table) *catalog.Table {
+	now := a.now(t)
+	if now == t {
+		a.binder.Use(t)
+		now = clone(t)
+		a.plan.Altered = append(a.plan.Altered, catalog.Change{Base: refOf(t), Table: now})
 	}
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop %s because other objects depend on it", what).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	return now
 }
 
 // now is a table as the statement has changed it so far.

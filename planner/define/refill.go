@@ -77,10 +77,11 @@ func (a *alterer) reinsert() {
 
 // dropKey takes the primary key from the table, as removeIndex does an index; it may get another one.
 func (a *alterer) dropKey(cascade bool) error {
-	if err := a.freeOfReferrers(func(k *catalog.ForeignKey) bool {
+	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool {
 		x, ok := a.base.UniqueKey(k.To)
 		return ok && x == nil && a.base.UniqueIndex(k.To) == nil
-	}, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Shown(a.base), "index "+a.base.KeyName); err != nil {
+	}, "index "+a.base.KeyName)
+	if err := a.cascadeTo(needing, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Shown(a.base)); err != nil {
 		return err
 	}
 	if err := a.rekey("dropping the primary key"); err != nil {

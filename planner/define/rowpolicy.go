@@ -3,11 +3,9 @@ package define
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -196,44 +194,20 @@ func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition
 	return nil
 }
 
-// freeOfPolicies drops the policies that use a column, or refuses to drop the column.
-func (a *alterer) freeOfPolicies(column int, cascade bool) error {
+// dropPoliciesReading drops the policies that use a column, and lists them.
+func (a *alterer) dropPoliciesReading(column int) (list []dependent, err error) {
 	if err := a.binder.unread(a.base, column); err != nil {
-		return err
+		return nil, a.binder.Denied(err)
 	}
-	var users []string
-	err := a.conditions(func(p *catalog.RowPolicy, c **catalog.Condition) error {
-		used := map[int]bool{column: (*c).Reads(a.base.OID, column)}
-		if (*c).Names == nil {
-			x, err := expr.Decode((*c).Expr)
-			if err != nil {
-				return err
-			}
-			expr.Columns(x, used)
+	for i := range a.table.Security.Policies {
+		if policyReads(a.table, i, column) {
+			list = append(list, a.binder.policyDependent(a.table, i))
 		}
-		if used[column] && !slices.Contains(users, p.Name) {
-			users = append(users, p.Name)
-		}
-		return nil
-	})
-	if err != nil || len(users) == 0 {
-		return err
 	}
-	lines := make([]string, len(users))
-	for i, name := range users {
-		lines[i] = fmt.Sprintf("policy %s on table %s", name, a.binder.Shown(a.base))
+	for _, x := range list {
+		err = cmp.Or(err, x.remove(a))
 	}
-	if cascade {
-		a.plan.Notices = append(a.plan.Notices, cascades(lines)...)
-		a.table.Security.Policies = slices.DeleteFunc(a.table.Security.Policies, func(p catalog.RowPolicy) bool { return slices.Contains(users, p.Name) })
-		return nil
-	}
-	name := a.table.Columns[column].Name
-	for i := range lines {
-		lines[i] += fmt.Sprintf(" depends on column %s of table %s", name, a.binder.Shown(a.base))
-	}
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it", name, a.binder.Shown(a.base)).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	return list, err
 }
 
 // unread refuses to drop a column that the policies of other tables read, or a table: its column is

@@ -343,32 +343,18 @@ func (b *binder) readersOf(t *catalog.Table, column int) ([]dependent, error) {
 	return slices.DeleteFunc(list, func(x dependent) bool { return x.table == nil }), err
 }
 
-// freeOfViews drops the views that read a column, or refuses to drop the column.
-func (a *alterer) freeOfViews(column int, cascade bool) error {
+// dropViewsReading drops the views that read a column, and lists them.
+func (a *alterer) dropViewsReading(column int) ([]dependent, error) {
 	if column >= len(a.base.Columns) { // the statement has added it
-		return nil
+		return nil, nil
 	}
 	list, err := a.binder.readersOf(a.base, column)
 	list = slices.DeleteFunc(list, func(x dependent) bool { return slices.Contains(a.plan.Drop.Tables, refOf(x.table)) }) // with another column
-	if err != nil || len(list) == 0 {
-		return err
-	}
-	lines := make([]string, len(list))
-	for i, x := range list {
-		if lines[i] = x.name; !cascade {
-			lines[i] += " depends on " + x.on
-			continue
-		}
+	for _, x := range list {
 		a.binder.Use(x.table)
 		a.plan.Drop.Tables = append(a.plan.Drop.Tables, refOf(x.table))
 	}
-	if cascade {
-		a.plan.Notices = append(a.plan.Notices, cascades(lines)...)
-		return nil
-	}
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of table %s because other objects depend on it",
-		a.base.Columns[column].Name, a.binder.Shown(a.base)).
-		WithDetail("%s", listed(lines)).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+	return list, err
 }
 
 // wrongKind refuses a relation that is not of the kind that a statement names.

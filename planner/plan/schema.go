@@ -68,7 +68,7 @@ type AlterTable struct {
 	Spec   catalog.Change
 	// Drop are views that go with a column, before, and comments that follow a new name.
 	Drop catalog.Drop
-	// Altered are tables that lose foreign keys before, as what these refer to goes.
+	// Altered are tables that lose foreign keys or defaults before, as what these need goes.
 	Altered []catalog.Change
 	// Refill plans what gives the rows which there are what the change makes of them: an UPDATE, or where
 	// Spec.Rekeyed an INSERT of what is in the old table. t is the new descriptor. nil: they stay as they are.

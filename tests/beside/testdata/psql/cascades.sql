@@ -26,3 +26,16 @@ DROP SCHEMA plant CASCADE;
 \dv
 INSERT INTO labels (id) VALUES (1) RETURNING *;
 DROP TABLE seeds, labels;
+-- All that needs a column is named at once.
+CREATE TABLE pots (id serial UNIQUE, size int, twice int GENERATED ALWAYS AS (id * 2) STORED);
+CREATE TABLE tags (name text DEFAULT 'T' || nextval('pots_id_seq'), pot int);
+CREATE VIEW pot_ids AS SELECT id FROM pots;
+CREATE POLICY first_pots ON pots USING (id < 10);
+ALTER TABLE tags ADD FOREIGN KEY (pot) REFERENCES pots (id);
+INSERT INTO pots (size) VALUES (5);
+ALTER TABLE pots DROP id;
+ALTER TABLE pots DROP id CASCADE;
+INSERT INTO tags (pot) VALUES (77) RETURNING *;
+SELECT * FROM pots;
+\d tags
+DROP TABLE pots, tags;
