@@ -46,6 +46,8 @@ type entry struct {
 	staging staging
 	writing writes.Writing // that is under execution
 	entries indexes.Writer
+	// keepsEntries says that the command under execution changes nothing that local indexes read.
+	keepsEntries bool
 }
 
 type markerCell struct {
@@ -194,7 +196,10 @@ func (x *entry) set(c *writes.Cell, present bool, r objects.Record, d stored.Siz
 	if !c.Dirty {
 		c.Dirty = true
 		x.written = append(x.written, c)
-		c.Headed = c.Present && c.Record.RowBytes() >= indexes.HeadedRow
+		c.Headed, c.SameEntries = c.Present && c.Record.RowBytes() >= indexes.HeadedRow, true
+	}
+	if c.SameEntries && !x.keepsEntries {
+		c.SameEntries = false
 		if x.m.live.Indexed > 0 && c.Entries == nil {
 			c.Entries = x.Clone(x.entriesOf(c))
 		}
@@ -392,17 +397,20 @@ func (x *entry) writeObject(c *writes.Cell) {
 		x.batch.Delete(x.key)
 	}
 	x.noteRewritten(c.ID)
-	var entries []byte
-	if x.m.live.Indexed > 0 {
-		entries = x.writeEntries(c)
-	}
 	t := x.m.live.Tables[c.ID.Table()]
+	headed := t != nil && c.Present && len(c.Record.Row) >= indexes.HeadedRow
+	var entries []byte
+	if x.m.live.Indexed > 0 && !c.SameEntries {
+		entries = x.writeEntries(c)
+	} else if headed {
+		entries = x.entriesOf(c)
+	}
 	if t != nil {
 		if start := t.TailStart(c.ID); start != "" {
 			x.m.Cache.WriteTail(start, c.ID, c.Record, c.Present)
 		}
 	}
-	if t != nil && c.Present && len(c.Record.Row) >= indexes.HeadedRow {
+	if headed {
 		x.writeHead(t, c.ID, c.Record, entries)
 	} else if c.Headed {
 		x.batch.Delete(stored.AppendObjectKey(nil, stored.PrefixHeads, c.ID))

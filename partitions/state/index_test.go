@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -104,6 +105,19 @@ func TestIndexedReads(t *testing.T) {
 	}
 }
 
+// TestUpdatesOfOtherColumns mixes updates that leave the entries alone with other writes of the same objects, in the same log
+// entries. Rows get heads, and lose them.
+func TestUpdatesOfOtherColumns(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 0))
+	f := newFixture(t, 1).allSlots(1)
+	f.build(staticTable, indexN)
+	for range 10 {
+		f.randomWrites(rnd, []string{"a", "b", "c", strings.Repeat("x", indexes.HeadedRow)}, 500)
+		f.checkIndexes()
+		f.reopen() // without the cache, heads are read
+	}
+}
+
 func (f *fixture) randomWrites(rnd *rand.Rand, texts []string, count int) {
 	f.t.Helper()
 	for count > 0 {
@@ -116,13 +130,16 @@ func (f *fixture) randomWrites(rnd *rand.Rand, texts []string, count int) {
 			if n == 0 {
 				w.Targets[0].Row = datum.AppendRow(nil, []datum.Datum{datum.NewInt(int64(id)), datum.Null, datum.NewText(s)})
 			}
-			switch rnd.IntN(4) {
+			switch rnd.IntN(5) {
 			case 0:
 				w = remove(staticTable, id, 0)
 			case 1:
 				w = increment(staticTable, id, 0)
 			case 2: // it fails, and what it has done before is taken back
 				w.Conflict, w.Targets = command.ConflictFails, append(w.Targets, command.Target{ID: idOf(staticTable, id), Row: rowOf(id, n, "twice")})
+			case 3:
+				w = increment(staticTable, id, 0)
+				w.Program = command.EncodeProgram(&command.Program{Set: []command.Assignment{{Column: 2, Value: expr.NewConst(datum.NewText(s), datum.Text)}}})
 			}
 			w.Schema = schemaVersion
 			entry = append(entry, f.command(w))

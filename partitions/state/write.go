@@ -25,7 +25,9 @@ func (x *entry) write(w *command.Write) (*command.Result, error) {
 			return &command.Result{Refusal: refusal}, err
 		}
 	}
+	x.keepsEntries = o.KeepsEntries()
 	err := o.Run()
+	x.keepsEntries = false
 	if err == nil {
 		if w.Kind == command.Create && o.Table.Desc.Grouped() && o.Result.Refusal == nil {
 			err = x.foundAll(o)

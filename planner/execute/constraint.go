@@ -58,7 +58,7 @@ func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
 // constraintsOf are those that a write concerns; nil if there are none. Of an update that depends on what
 // it sets.
 func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *constraints {
-	if len(t.Indexes)+len(t.ForeignKeys)+len(t.Referrers) == 0 || e.refills {
+	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasEntries(t) || e.refills {
 		return nil
 	}
 	// Entries name rows by their keys.

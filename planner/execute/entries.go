@@ -109,6 +109,16 @@ func (n *entries) rowOf(values []datum.Datum) (object.ID, error) {
 	return plan.KeyOf(n.table, values[len(n.keys):])
 }
 
+// hasEntries reports whether a table has a global index.
+func hasEntries(t *catalog.Table) bool {
+	for i := range t.Indexes {
+		if t.Indexes[i].Entries != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // keepEntries gives the rows that were changed their entries in a global index.
 func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
 	n, err := newEntries(t, x)

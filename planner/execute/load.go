@@ -47,7 +47,7 @@ func (in *insertion) mayLoad(c *constraints) {
 	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.defers(x.OID, x.Deferrable, x.Deferred) }):
 		in.inMemory = "All rows are kept in memory while a unique constraint of the table is deferred."
 	default:
-		in.wide = in.wide || slices.ContainsFunc(n.Table.Indexes, func(x catalog.Index) bool { return x.Entries != 0 })
+		in.wide = in.wide || hasEntries(n.Table)
 		in.loading = &loading{in: in, c: c, held: memory.Hold{Account: e.settings.Memory}, disk: memory.Hold{Account: e.settings.Memory}}
 	}
 }

@@ -44,9 +44,10 @@ type Cell struct {
 	Command uint64 // the command that has done so last
 
 	// The state machine notes here what it has to know of an object when the log entry ends.
-	Kept    bool   // it was read, and the cache is to have it
-	Entries []byte // those that it had in local indexes, of a dirty one or by its head; see indexes.Writer
-	Headed  bool   // of a dirty one: its row had a head
+	Kept        bool   // it was read, and the cache is to have it
+	SameEntries bool   // of a dirty one: nothing was changed that local indexes read
+	Entries     []byte // those that it had in them, of another dirty one or by its head; see indexes.Writer
+	Headed      bool   // of a dirty one: its row had a head
 }
 
 // StorageFailure marks an error of storage among the errors of evaluation.

@@ -80,6 +80,12 @@ func Check(w *command.Write, t *schema.Table, prog *compute.Program) *pgerror.Er
 	return nil
 }
 
+// KeepsEntries reports whether the Write is an update of columns that no local index reads.
+func (o *Writing) KeepsEntries() bool {
+	return o.Write.Kind == command.Update && len(o.Table.Indexes) > 0 &&
+		!slices.ContainsFunc(o.Prog.Set, func(s command.Assignment) bool { return o.Table.Indexed.Has(s.Column) })
+}
+
 // Run executes the Write on its store. Where it returns an error, which may be a
 // StorageFailure, what was done to the store is to be taken back; where the result
 // has a refusal nothing was done.
