@@ -191,7 +191,7 @@ func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
 	return list, err
 }
 
-// readers are the views and foreign keys that need a column of a table, or any where it is negative.
+// readers are the views, foreign keys and policies with subqueries that need a column of a table, or any where it is negative.
 func (b *binder) readers(t *catalog.Table, column int) (list []dependent) {
 	for _, v := range b.Config.Catalog.ViewsOf(t.OID) {
 		if v.View.Reads(t.OID, column) {
@@ -201,6 +201,13 @@ func (b *binder) readers(t *catalog.Table, column int) (list []dependent) {
 	for _, r := range b.Config.Catalog.Referrers(t) {
 		if column < 0 || slices.Contains(r.Key.To, column) {
 			list = append(list, b.referrerDependent(r))
+		}
+	}
+	for _, of := range b.Config.Catalog.Tables {
+		for i, p := range of.Security.Policies {
+			if p.Using.Reads(t.OID, column) || p.Check.Reads(t.OID, column) {
+				list = append(list, b.policyDependent(of, i))
+			}
 		}
 	}
 	return list

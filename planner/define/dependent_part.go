@@ -72,8 +72,7 @@ func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
 	name := t.Security.Policies[i].Name
 	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Shown(t))
 	x.remove = func(a *alterer) error {
-		named := func(o catalog.RowPolicy) bool { return o.Name == name }
-		a.table.Security.Policies, a.changed = slices.DeleteFunc(a.table.Security.Policies, named), true
+		a.changed = takePolicy(a.table, name) || a.changed
 		return nil
 	}
 	return x

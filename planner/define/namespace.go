@@ -189,11 +189,6 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 			d.spec.Definitions = append(d.spec.Definitions, x.definition.Ref())
 		}
 	}
-	for _, ref := range d.spec.Tables {
-		if err := d.unread(d.Config.Catalog.Tables[ref.ID], -1, d.spec.Tables...); err != nil {
-			return nil, d.Denied(err)
-		}
-	}
 	altered, err := d.alterTables(list)
 	return &plan.Plan{Tag: tag, Root: &plan.Drop{Spec: d.spec, Reduced: altered, Notices: append(d.notices, cascades(list)...)}}, err
 }

@@ -194,41 +194,26 @@ func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition
 	return nil
 }
 
-// dropPoliciesReading drops the policies that use a column, and lists them.
+// dropPoliciesReading drops the policies, of any table, that use a column or a view that goes with it, and lists them.
 func (a *alterer) dropPoliciesReading(column int) (list []dependent, err error) {
-	if err := a.binder.unread(a.base, column); err != nil {
-		return nil, a.binder.Denied(err)
+	if column >= len(a.base.Columns) { // the statement has added it
+		return nil, nil
 	}
-	for i := range a.table.Security.Policies {
-		if policyReads(a.table, i, column) {
-			list = append(list, a.binder.policyDependent(a.table, i))
+	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
+	for _, x := range all {
+		if x.kind != policyPart {
+			continue
 		}
-	}
-	for _, x := range list {
-		err = cmp.Or(err, x.remove(a))
+		if name := x.partOf.Security.Policies[x.place].Name; takePolicy(a.changing(x.partOf), name) { // or it went with another column
+			list = append(list, x)
+		}
 	}
 	return list, err
 }
 
-// unread refuses to drop a column that the policies of other tables read, or a table: its column is
-// negative then. gone are tables that are dropped, too.
-func (b *binder) unread(t *catalog.Table, column int, gone ...catalog.TableRef) error {
-	for _, of := range b.Config.Catalog.Tables {
-		if len(of.Security.Policies) == 0 || of.OID == t.OID || slices.ContainsFunc(gone, func(r catalog.TableRef) bool { return r.ID == of.ID }) {
-			continue
-		}
-		for i := range of.Security.Policies {
-			p := &of.Security.Policies[i]
-			if !p.Using.Reads(t.OID, column) && !p.Check.Reads(t.OID, column) {
-				continue
-			}
-			what := "table " + b.Shown(t)
-			if column >= 0 {
-				what = "column " + t.Columns[column].Name + " of " + what
-			}
-			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop %s because other objects depend on it", what).
-				WithDetail("policy %s on table %s depends on %s", p.Name, b.Shown(of), what).WithHint("DROP POLICY drops the policy.")
-		}
-	}
-	return nil
+// takePolicy takes a policy from a table, and reports whether it had one of that name.
+func takePolicy(t *catalog.Table, name string) bool {
+	before := len(t.Security.Policies)
+	t.Security.Policies = slices.DeleteFunc(t.Security.Policies, func(p catalog.RowPolicy) bool { return p.Name == name })
+	return len(t.Security.Policies) < before
 }
