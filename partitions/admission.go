@@ -143,6 +143,14 @@ func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
 	return n
 }
 
+// inherit adds a command that is in the queue of a state machine already.
+func (a *admission) inherit(partition object.PartitionID, p *state.Pending) {
+	a.mu.Lock()
+	e := entry{a: a, number: a.note(partition, p.Body()), commands: 1}
+	a.mu.Unlock()
+	e.endAfter(p)
+}
+
 // end notes that commands have an outcome, or never will.
 func (a *admission) end(number uint64, commands int) {
 	a.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/partitions/state"
 )
 
 // readMany reads what fill has made in two partitions. It returns a transaction that checks all of that, and the greatest value.
@@ -101,4 +102,38 @@ func TestOneOfManyIsCreatedOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Invariant 1: a command that has come into the queue under an earlier leader is executed when its lock goes, by an entry that names none of
+// its objects. What the new leader has found absent before must not be taken for that afterwards.
+func TestLeaderKnowsWhoWaitedBeforeIt(t *testing.T) {
+	nodes := newClusterIn(t, 3, 2, apart, nil)
+	c, ctx := nodes[0].client, testContext(t)
+	fill(t, c, 2, manyCompared+1)
+	x, _ := readMany(t, c)
+	part := x.Parts[0].Part
+	part.Effects = append(part.Effects, command.Effect{Target: command.Target{ID: idOf(5000), Version: 10, Row: rowOf(5000, 7)}, Kind: command.EffectPut})
+
+	holder := object.TransactionID{Node: "gone", Incarnation: 1, Sequence: 1}
+	must(c.Execute(ctx, 1, &command.Prepare{Transaction: holder, Participants: []object.PartitionID{1, 2}, Part: command.Part{Writes: []*command.Write{createOf(10, 6000)}}}))
+	old, waiter := leaderOf(t, nodes), createOf(10, 5000, 6000)
+	sent := command.AppendCommand(nil, &command.Command{ID: object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, Body: waiter})
+	e := must(must(old.service.replica(1)).enter(ctx, sent, waiter))
+	e.endAfter(must(e.result(ctx)).(*state.Pending))
+	if err := old.host.Group(apart(1)).TransferLeadership(ctx, ""); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "another leader", func() bool { return leaderOf(t, nodes) != old })
+
+	r := must(leaderOf(t, nodes).service.replica(1))
+	v := must(newEvaluation(ctx, r, &command.Prepare{Participants: []object.PartitionID{1}, Part: part}, 1))
+	defer v.close()
+	before := must(v.run(ctx, true))
+	must(c.Execute(ctx, 1, &command.Conclude{Abort: []object.TransactionID{holder}}))
+	if got := valueOf(t, c, 1, 5000); got != 0 {
+		t.Fatalf("the command that has waited has made %d", got)
+	}
+	if after := must(v.run(ctx, false)); before.Yes() && after.Yes() {
+		t.Error("the object would be created once more")
+	}
 }

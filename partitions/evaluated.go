@@ -18,6 +18,21 @@ func (r *replica) evaluates(body command.Body, commands int) bool {
 	return !r.machine.Bounded(body) || comparesMany(body, commands)
 }
 
+// inheritQueue tells the admission, once in a term, of the commands that wait in the state machine's queue. An earlier leader may
+// have let them in, and they are executed by whatever gives up their lock.
+func (r *replica) inheritQueue() {
+	r.inheritMu.Lock()
+	defer r.inheritMu.Unlock()
+	role := r.group.Role()
+	if !role.Leading || role.Term == r.inherited {
+		return
+	}
+	for _, p := range r.machine.Waiting() {
+		r.admission.inherit(r.id, p)
+	}
+	r.inherited = role.Term
+}
+
 // executeEvaluated evaluates commands of one group, those that need it, and has them executed in one entry
 // of the log. The outcome is that of a single command, or an []any of several.
 func executeEvaluated(ctx context.Context, replicas []*replica, commands []jointCommand) (any, error) {

@@ -144,6 +144,7 @@ func newEvaluation(ctx context.Context, r *replica, body command.Body, commands 
 	if err != nil {
 		return nil, err
 	}
+	r.inheritQueue()
 	v.reads, v.locks = r.admission.read(r.id, objects, set), rangeLocks(set)
 	return v, nil
 }

@@ -51,6 +51,9 @@ type replica struct {
 
 	waited *atomic.Int64 // counts what has waited in the queue, of the whole node
 
+	inheritMu sync.Mutex
+	inherited uint64 // the last term in which inheritQueue was done; guarded by inheritMu
+
 	sightingsMu sync.Mutex
 	sightings   map[object.TransactionID]*sighting // guarded by sightingsMu; see recover.go
 

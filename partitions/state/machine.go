@@ -196,7 +196,7 @@ func (x *entry) run(c *command.Command, raw []byte) (any, error) {
 		return answer, err
 	}
 	if m.locks.Waits(c.ID) {
-		return m.pendings.of(c.ID), nil
+		return m.pendings.of(c.ID, m.locks.Waiter(c.ID).Body), nil
 	}
 	x.begin()
 	result, err := x.attempt(c, raw)

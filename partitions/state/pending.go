@@ -1,8 +1,11 @@
 package state
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -16,7 +19,11 @@ import (
 type Pending struct {
 	done    chan struct{}
 	outcome any // set before done is closed
+	body    command.Body
 }
+
+// Body is what the command does. It must not be changed.
+func (p *Pending) Body() command.Body { return p.body }
 
 // Done is closed when Outcome can be had.
 func (p *Pending) Done() <-chan struct{} { return p.done }
@@ -40,14 +47,14 @@ type pendings struct {
 	closed bool                          // guarded by mu
 }
 
-// of returns that of a command in the queue.
-func (s *pendings) of(id object.CommandID) *Pending {
+// of returns that of a command in the queue. The body is kept.
+func (s *pendings) of(id object.CommandID, body command.Body) *Pending {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.open[id]; p != nil {
 		return p
 	}
-	p := &Pending{done: make(chan struct{})}
+	p := &Pending{done: make(chan struct{}), body: body}
 	if s.closed {
 		close(p.done)
 		return p
@@ -79,6 +86,14 @@ func (s *pendings) finishAll(closed bool) {
 		close(p.done)
 	}
 	clear(s.open)
+}
+
+// Waiting returns the commands in the queue, and those that have left it in an entry that is not committed yet. It may be
+// called at any time.
+func (m *Machine) Waiting() []*Pending {
+	m.pendings.mu.Lock()
+	defer m.pendings.mu.Unlock()
+	return slices.Collect(maps.Values(m.pendings.open))
 }
 
 // Close ends what waits for commands in the queue; their outcome is nil. The owner

@@ -27,7 +27,7 @@ func (x *entry) enqueue(c *command.Command, raw []byte) (any, error) {
 	x.key = stored.AppendQueueKey(x.key[:0], t)
 	x.batch.Set(x.key, raw)
 	x.m.counters.queued.Add(1)
-	return x.m.pendings.of(c.ID), nil
+	return x.m.pendings.of(c.ID, kept.Body), nil
 }
 
 // endWait ends the waiting of a command with its outcome.
@@ -104,6 +104,6 @@ func (m *Machine) loadWaiter(key, value []byte) error {
 		return err
 	}
 	m.locks.Enter(locks.Ticket{Index: binary.BigEndian.Uint64(key), Number: binary.BigEndian.Uint32(key[8:])}, c, len(value))
-	m.pendings.of(c.ID)
+	m.pendings.of(c.ID, c.Body)
 	return nil
 }
