@@ -175,3 +175,9 @@ execute q('a  ');
 select nullif('a '::char(3),'a'), greatest('a '::bpchar,'a'), least('a'::bpchar,'a '), greatest('b'::char(2),'a'::char(5));
 drop table fk1, k5, k;
 select 'a '::bpchar is not distinct from 'a', 'a '::bpchar between 'a' and 'a', ('a '::bpchar,1) = ('a',1), 'a '::bpchar <> 'a';
+-- Blanks at the end of a name do not count once it is a bpchar.
+select 'a '::name::bpchar = 'a', length('a '::name::bpchar), ' '::"char"::bpchar = '', array['a '::name]::bpchar[] = array['a'::bpchar];
+create table of_names (b bpchar unique);
+insert into of_names values ('a');
+insert into of_names select 'a '::name;
+drop table of_names;
