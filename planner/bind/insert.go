@@ -166,7 +166,7 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 		return x, nil
 	}
 	c := &n.table.Columns[col]
-	if of := viewDefault(n.target.views, col); of != nil {
+	if of := n.binder.viewDefault(n.target.views, col); of != nil {
 		if use, err := n.explicit(col); err != nil {
 			return nil, err
 		} else if use {

@@ -426,7 +426,7 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error
 	}
 	_, byDefault := value.(*ast.Default)
 	if views := a.target.views; byDefault && len(views) > 0 && !c.Always { // what is below the view has no say
-		if x, err = a.binder.defaultOf(cmp.Or(viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
+		if x, err = a.binder.defaultOf(cmp.Or(a.binder.viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
 			return err
 		}
 	} else if byDefault {

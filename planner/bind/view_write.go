@@ -276,11 +276,11 @@ func (w *written) column(name ast.Ident) (int, error) {
 	return 0, w.fixed(i)
 }
 
-// viewDefault is the column of the first of some views that gives a column of the table a default; nil: none does.
-func viewDefault(views []writtenView, column int) *catalog.Column {
+// viewDefault is the column of the first of some views that gives a column of the table a default, its own or its domain's; nil: none does.
+func (b *Binder) viewDefault(views []writtenView, column int) *catalog.Column {
 	for _, l := range views {
 		for i, c := range l.columns {
-			if own := &l.view.Columns[i]; c == column && own.Default != nil && !own.Hidden {
+			if own := &l.view.Columns[i]; c == column && b.Config.Catalog.DefaultOf(own) != nil && !own.Hidden {
 				return own
 			}
 		}

@@ -36,7 +36,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	}
 	if readers, err := a.binder.readersOf(a.base, i); err != nil {
 		return err
-	} else if len(readers) > 0 && c.Type != to {
+	} else if len(readers) > 0 && (c.Type != to || !sameDomain(c.Domain, domain)) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
 			WithDetail("rule _RETURN on %s depends on column \"%s\"", readers[0].name, c.Name)
 	}
@@ -45,7 +45,7 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	stays := (x.Expr == nil || a.castsTo(x.Expr, c.Name, to)) && (c.Type == to || longerText(c.Type, to) || largerNumber(c.Type, to))
-	if domain != nil && len(domain.Checks) > 0 && (c.Domain == nil || c.Domain.Type() != domain.Type()) { // a row is tested when it is written
+	if domain != nil && len(domain.Checks) > 0 && !sameDomain(c.Domain, domain) { // a row is tested when it is written
 		stays = false
 	}
 	if !stays {
@@ -70,6 +70,14 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		}
 	}
 	return a.retypeKeys(i, stays)
+}
+
+// sameDomain reports whether two columns are of one domain, or both of none.
+func sameDomain(a, b *catalog.ColumnDomain) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.Type() == b.Type()
 }
 
 // unsecured refuses to change the type of a column that a policy reads.

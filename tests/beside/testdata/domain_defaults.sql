@@ -43,3 +43,17 @@ DROP DOMAIN plain;
 DROP TYPE tone, plain CASCADE;
 INSERT INTO kept DEFAULT VALUES RETURNING *;
 DROP TABLE kept;
+-- The column of a view has the domain, too, whose default goes before that of the table's column.
+CREATE DOMAIN twelve AS int DEFAULT 12;
+CREATE TABLE below (id int PRIMARY KEY, a twelve, b twelve DEFAULT 99);
+CREATE VIEW above AS SELECT * FROM below;
+INSERT INTO above (id) VALUES (1) RETURNING *;
+ALTER DOMAIN twelve SET DEFAULT 13;
+INSERT INTO above (id) VALUES (2) RETURNING *;
+UPDATE above SET a = DEFAULT, b = DEFAULT WHERE id = 1 RETURNING *;
+ALTER DOMAIN twelve DROP DEFAULT;
+INSERT INTO above (id) VALUES (3) RETURNING *;
+ALTER TABLE below ALTER a TYPE int;
+ALTER TABLE below ALTER id TYPE twelve;
+DROP TABLE below CASCADE;
+DROP DOMAIN twelve;
