@@ -119,10 +119,11 @@ func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 	generated, err1 := a.dropGeneratedFrom(i)
 	views, err2 := a.dropViewsReading(i)
 	policies, err3 := a.dropPoliciesReading(i)
-	if err := cmp.Or(err1, err2, err3); err != nil {
+	defaults, err4 := a.dropDefaultsDrawing(i, cascade)
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return nil, err
 	}
-	list = slices.Concat(a.dropDefaultsDrawing(i), generated, views, policies)
+	list = slices.Concat(defaults, generated, views, policies)
 	for n := range list {
 		list[n].on = cmp.Or(list[n].on, name)
 	}

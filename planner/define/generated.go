@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -93,29 +94,51 @@ func (a *alterer) dropGeneratedFrom(column int) (list []dependent, err error) {
 	return list, err
 }
 
-// dropDefaultsDrawing drops the defaults of other columns that draw from a sequence which goes with a column, and lists them.
-func (a *alterer) dropDefaultsDrawing(column int) (list []dependent) {
+// drawing lists what draws from a sequence that goes with a column: the defaults of other columns, and domains.
+func (a *alterer) drawing(column int) (list []dependent, err error) {
 	snap := a.binder.Config.Catalog
 	for _, seq := range snap.Sequences(a.base) {
 		if seq.Sequence.Owner.Column != column+1 {
 			continue
 		}
+		u := definitionUsers{a.binder, make(map[object.OID][]dependent)}
+		for _, d := range snap.Definitions {
+			if d.Domain != nil {
+				u.domain(d)
+			}
+		}
 		for _, base := range snap.Tables {
 			t := a.now(base)
 			for i := range t.Columns {
-				if c := &t.Columns[i]; t == a.table && i == column || c.Dropped || !slices.Contains(a.binder.usedByDefault(c), use{oid: seq.OID}) {
-					continue
+				if c := &t.Columns[i]; (t != a.table || i != column) && !c.Dropped {
+					u.add(u.usedByDefault(c), func() dependent { return u.defaultDependent(t, i) })
 				}
-				x := a.binder.defaultDependent(t, i)
-				x.on = a.binder.describedDefinition(seq)
-				list = append(list, x)
-				c := &a.changing(base).Columns[i]
-				c.Serial, c.Sequence, c.Default = false, 0, nil
 			}
+			if err := u.Interrupted(); err != nil {
+				return nil, err
+			}
+		}
+		for _, x := range u.of[seq.OID] {
+			x.on = u.describedDefinition(seq)
+			list = append(list, x)
 		}
 	}
 	slices.SortFunc(list, listedOrder)
-	return list
+	return list, nil
+}
+
+// dropDefaultsDrawing drops the defaults of other columns that draw from a sequence which goes with a column, and lists them.
+func (a *alterer) dropDefaultsDrawing(column int, cascade bool) ([]dependent, error) {
+	list, err := a.drawing(column)
+	for _, x := range list {
+		if !x.ofDomain {
+			c := &a.changing(a.binder.Config.Catalog.TableByOID(x.oid)).Columns[x.place]
+			c.Serial, c.Sequence, c.Default = false, 0, nil
+		} else if cascade {
+			return nil, a.binder.Denied(errUsedByDomain(x))
+		}
+	}
+	return list, err
 }
 
 // dropExpression makes a generated column one like others.

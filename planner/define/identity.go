@@ -32,6 +32,11 @@ func (a *alterer) identity(x *ast.AlterColumn, i int) error {
 	case !c.Identity:
 		return wrong("column %q of relation %q is not an identity column")
 	case x.Change == ast.DropIdentity:
+		if list, err := a.drawing(i); err != nil {
+			return err
+		} else if len(list) > 0 {
+			return a.binder.Denied(stillNeeded(list[0].on, list))
+		}
 		c.Serial, c.Identity, c.Always, c.Sequence, a.changed = false, false, false, 0, true
 		return nil
 	}

@@ -165,6 +165,11 @@ func listed(lines []string) string {
 	return strings.Join(lines, "\n")
 }
 
+// errUsedByDomain refuses CASCADE to a condition or the default of a domain.
+func errUsedByDomain(x dependent) *pgerror.Error {
+	return pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first.")
+}
+
 func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 	list, err := d.dependentsOf(d.roots...)
 	if err != nil {
@@ -179,7 +184,7 @@ func (d *drop) plan(tag string, cascade bool) (*plan.Plan, error) {
 	}
 	for _, x := range list {
 		if x.ofDomain {
-			return nil, d.Denied(pgerror.NotSupported("dropping %s with CASCADE while %s uses it", x.on, x.name).WithHint("Drop the constraint or default first."))
+			return nil, d.Denied(errUsedByDomain(x))
 		}
 		if x.table != nil {
 			d.spec.Tables = append(d.spec.Tables, refOf(x.table))

@@ -2,6 +2,7 @@ package define
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -366,7 +367,7 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		call, ok := x.(*expr.Call)
-		if !ok || call.Fn.Name != "nextval" && call.Fn.Name != "currval" {
+		if !ok || !slices.Contains([]string{"nextval", "currval", "setval"}, call.Fn.Name) {
 			return x, nil
 		}
 		name, ok := call.Args[0].(*expr.Const)
@@ -377,6 +378,6 @@ func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
 		if err != nil {
 			return x, b.Interrupted()
 		}
-		return expr.NewFunction(call.Fn.Name, expr.NewConst(class, datum.RegClass))
+		return expr.NewFunction(call.Fn.Name, append([]expr.Expr{expr.NewConst(class, datum.RegClass)}, call.Args[1:]...)...)
 	})
 }

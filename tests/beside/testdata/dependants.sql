@@ -69,3 +69,17 @@ ALTER TABLE tickets DROP id;
 ALTER TABLE tickets DROP id CASCADE;
 INSERT INTO tickets (n) VALUES (2) RETURNING *;
 DROP TABLE tickets;
+-- A sequence that goes with a column, or with its identity, is still needed.
+CREATE TABLE counted (id int GENERATED ALWAYS AS IDENTITY, n serial);
+CREATE TABLE drawing (v int DEFAULT nextval('counted_id_seq') + 1, w bigint DEFAULT setval('counted_id_seq', 50));
+CREATE DOMAIN drawn AS int DEFAULT nextval('counted_n_seq');
+ALTER TABLE counted ALTER id DROP IDENTITY;
+ALTER TABLE counted DROP n;
+ALTER SEQUENCE counted_id_seq RENAME TO counted_ids;
+INSERT INTO drawing DEFAULT VALUES RETURNING *;
+ALTER TABLE drawing ALTER v DROP DEFAULT;
+ALTER TABLE counted ALTER id DROP IDENTITY;
+DROP TABLE drawing;
+DROP DOMAIN drawn;
+ALTER TABLE counted ALTER id DROP IDENTITY, DROP n;
+DROP TABLE counted;
