@@ -137,7 +137,7 @@ func (a *alterer) convert(x *ast.AlterColumn, i int, to datum.Type) (value expr.
 // rewritable prepares for a column to get other values. equal says that they equal the old ones.
 func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	recheck := func(k *catalog.ForeignKey, columns []int) {
-		if !equal && !k.NotValid && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {
+		if !equal && slices.Contains(columns, i) && !slices.Contains(a.plan.Recheck, k.OID) {
 			a.plan.Recheck = append(a.plan.Recheck, k.OID)
 		}
 	}

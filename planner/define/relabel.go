@@ -77,6 +77,11 @@ func (r *relabeller) table(t *catalog.Table, out *plan.Relabelled) error {
 	if err := cmp.Or(r.Interrupted(), r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.view(a), r.rows(a)); err != nil || !r.found {
 		return err
 	}
+	for _, k := range t.ForeignKeys {
+		if slices.ContainsFunc(k.Columns, func(i int) bool { return r.holds(t.Columns[i].Type) }) {
+			out.Keys = append(out.Keys, k.OID)
+		}
+	}
 	r.Use(t)
 	a.changed, out.Tables = true, append(out.Tables, a.plan)
 	return a.finish(r.Context)

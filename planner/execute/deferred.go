@@ -147,11 +147,38 @@ func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog
 		if err != nil {
 			return table, err
 		}
-		delete(t.deferred, id)
-		t.checked = append(t.checked, checkedConstraint{d, id, t.print.Savepoints()})
-		t.releaseChecked(t.print.Savepoints())
+		t.noteChecked(id, d)
 	}
 	return nil, nil
+}
+
+// checkBeforeRefill checks what is deferred of foreign keys whose columns are about to get other values, or types: the keys that
+// are kept would mean nothing then. It notes a check also where there are none, so that ROLLBACK TO forgets those of the new types.
+func (t *Transaction) checkBeforeRefill(ctx context.Context, keys []object.OID) error {
+	for _, id := range keys {
+		d := cmp.Or(t.deferred[id], &deferredConstraint{})
+		if table, _, k := t.constraint(id, d.table); k != nil {
+			if err := t.checkParents(ctx, table, k, d); err != nil {
+				return err
+			}
+		}
+		t.noteChecked(id, d)
+	}
+	return nil
+}
+
+// noteChecked notes that what was deferred of a constraint is in order.
+func (t *Transaction) noteChecked(id object.OID, d *deferredConstraint) {
+	delete(t.deferred, id)
+	t.checked = append(t.checked, checkedConstraint{d, id, t.print.Savepoints()})
+	t.releaseChecked(t.print.Savepoints())
+}
+
+// forget gives up the memory of what is not to be checked any more.
+func (t *Transaction) forget(d *deferredConstraint) {
+	for key := range d.keys {
+		t.deferredBytes -= key.size()
+	}
 }
 
 // releaseChecked notes that so many savepoints are left. Without any, what was checked is done with.
@@ -163,27 +190,24 @@ func (t *Transaction) releaseChecked(savepoints int) {
 		return
 	}
 	for _, c := range t.checked {
-		for key := range c.keys {
-			t.deferredBytes -= key.size()
-		}
+		t.forget(c.deferredConstraint)
 	}
 	t.checked = nil
 }
 
-// deferAgain has what was checked behind the newest of so many savepoints be checked once more.
+// deferAgain has what was checked behind the newest of so many savepoints be checked once more. What was deferred behind
+// that check has been taken back.
 func (t *Transaction) deferAgain(savepoints int) {
 	for n := len(t.checked); n > 0 && t.checked[n-1].savepoints >= savepoints; n-- {
 		c := t.checked[n-1]
 		t.checked = t.checked[:n-1]
 		if later := t.deferred[c.id]; later != nil {
-			for key := range later.keys {
-				if _, twice := c.keys[key]; twice {
-					t.deferredBytes -= key.size()
-				}
-				c.keys[key] = struct{}{}
-			}
+			t.forget(later)
+			delete(t.deferred, c.id)
 		}
-		t.deferred[c.id] = c.deferredConstraint
+		if len(c.keys) > 0 {
+			t.deferred[c.id] = c.deferredConstraint
+		}
 	}
 }
 

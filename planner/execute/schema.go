@@ -179,6 +179,9 @@ func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, 
 	if e.catalog().Version != r.Catalog {
 		return ErrReplan
 	}
+	if err := e.tx.checkBeforeRefill(ctx, r.Keys); err != nil {
+		return err
+	}
 	mark := e.tx.draft.Mark()
 	defer func() {
 		if err != nil { // the statement may be started again
@@ -197,6 +200,9 @@ func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, 
 }
 
 func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
+	if err := e.tx.checkBeforeRefill(ctx, a.Recheck); err != nil {
+		return err
+	}
 	if err := e.remove(ctx, a.Drop); err != nil {
 		return err
 	}
@@ -258,7 +264,7 @@ func (e *Execution) recheck(ctx context.Context, t *catalog.Table, keys []object
 		list = append(list, catalog.Referrer{Table: t, Key: &t.ForeignKeys[i]})
 	}
 	for _, r := range list {
-		if !slices.Contains(keys, r.Key.OID) {
+		if r.Key.NotValid || !slices.Contains(keys, r.Key.OID) {
 			continue
 		}
 		if err := e.tx.reach(ctx, r.Table); err != nil {

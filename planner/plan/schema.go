@@ -75,7 +75,8 @@ type AlterTable struct {
 	Refill func(ctx context.Context, t, old *catalog.Table) (*Plan, error)
 	// Validate are foreign keys that become valid, if all rows have their parents.
 	Validate []object.OID
-	// Recheck are foreign keys from or to the table whose columns Refill gives other values.
+	// Recheck are foreign keys from or to the table whose columns Refill gives other values. Of those that are
+	// NOT VALID only what the transaction has deferred is checked.
 	Recheck []object.OID
 	// Definitions change after the table.
 	Definitions catalog.DefinitionChange
@@ -100,6 +101,7 @@ type Relabelled struct {
 	Catalog uint64 // the version in which that is all
 	Tables  []*AlterTable
 	Domains catalog.DefinitionChange
+	Keys    []object.OID // foreign keys over columns of the enum
 }
 
 // AlteredTable is a change of a table, and what none of its objects may be then.

@@ -56,3 +56,14 @@ DROP MATERIALIZED VIEW kept;
 DROP TABLE tasks, uses, states;
 DROP DOMAIN active;
 DROP TYPE state;
+-- A key that is deferred is not lost with its label. Each of these is one transaction.
+CREATE TYPE pending AS ENUM ('a', 'b');
+CREATE TABLE pending_parent (a pending UNIQUE);
+CREATE TABLE pending_child (a pending PRIMARY KEY REFERENCES pending_parent (a) DEFERRABLE INITIALLY DEFERRED);
+INSERT INTO pending_parent VALUES ('b');
+INSERT INTO pending_child VALUES ('b'); ALTER TYPE pending RENAME VALUE 'b' TO 'c';
+INSERT INTO pending_child VALUES ('a'); ALTER TYPE pending RENAME VALUE 'a' TO 'z';
+DELETE FROM pending_parent; ALTER TYPE pending RENAME VALUE 'c' TO 'z';
+SELECT * FROM pending_parent FULL JOIN pending_child USING (a);
+DROP TABLE pending_child, pending_parent;
+DROP TYPE pending;
