@@ -189,7 +189,7 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 	s := system{name: name, host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol}
 	for _, n := range cluster.Nodes {
 		n.WaitReady(time.Minute)
-		s.pids = append(s.pids, n.Pid())
+		s.pids, s.hosts = append(s.pids, n.Pid()), append(s.hosts, n.SQL)
 	}
 	return s
 }

@@ -17,9 +17,10 @@ import (
 // system is a database under test.
 type system struct {
 	name, host, user, database string
-	protocol                   string // as pgbench -M has it
-	sslmode                    string // empty: disable
-	pids                       []int  // of its servers
+	protocol                   string   // as pgbench -M has it
+	sslmode                    string   // empty: disable
+	pids                       []int    // of its servers
+	hosts                      []string // of all nodes of ssmr
 }
 
 func (s system) dsn() string {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -19,36 +21,94 @@ import (
 // tpccWarehouses is how many there are: PostgreSQL's users have several clients for each, too.
 const tpccWarehouses = 10
 
-// tpcc compares TPC-C's transactions, in ssmr with one group for each warehouse, and by hash.
+// tpccRun is a system that has TPC-C's tables.
+type tpccRun struct {
+	system
+	data tpcc.Data
+	// near are the addresses that the terminals of each warehouse connect to, in place of the system's; nil as a rule.
+	near map[int]string
+}
+
+// tpcc compares TPC-C's transactions, in ssmr with one group for each warehouse, and by hash. With several Raft groups these two are
+// also compared where each warehouse's terminals are at the node that leads it.
 func (c *comparison) tpcc() {
-	ssmr := c.systems[1]
-	fmt.Printf("# TPC-C's five transactions, %d warehouses, no waiting; all that fails with 40001 or 40P01 is begun again\n", tpccWarehouses)
-	fmt.Printf("%-14s %8s %10s %10s %10s %10s  %s\n", "system", "clients", "tps", "ms", "CPU ms", "retries", "ms by transaction")
-	type run struct {
-		system
-		data tpcc.Data
+	hash := tpcc.Data{Warehouses: tpccWarehouses}
+	other := tpccRun{system: c.systems[0], data: hash}
+	grouped := tpccRun{system: c.systems[1], data: tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}}
+	hashed := tpccRun{system: c.systems[1], data: hash}
+	grouped.name, hashed.name, hashed.database = "ssmr grouped", "ssmr hash", "hashed"
+	other.data.Grouped = c.o.against != ""
+	c.once(grouped, func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "CREATE DATABASE "+hashed.database)
+		return err
+	})
+	runs := []tpccRun{grouped, hashed, other}
+	for _, r := range runs {
+		c.once(r, r.data.Load)
+		r.measure(16, comeTime) // caches are filled, and leadership comes
 	}
-	hash, grouped := tpcc.Data{Warehouses: tpccWarehouses}, tpcc.Data{Warehouses: tpccWarehouses, Grouped: true}
-	own := func(name string, data tpcc.Data) run { r := run{ssmr, data}; r.name = name; return r }
-	for _, runs := range [][]run{{{c.systems[0], hash}, {c.pooled, hash}}, {own("ssmr grouped", grouped)}, {own("ssmr hash", hash)}} {
-		if err := onceConnected(runs[0].system, runs[0].data.Load); err != nil {
-			c.r.Fatalf("loading tpcc into %s: %v", runs[0].name, err)
+	fmt.Printf("# TPC-C's five transactions, %d warehouses, no waiting; all that fails with 40001 or 40P01 is begun again\n", tpccWarehouses)
+	fmt.Printf("%-14s %8s %10s %12s %10s %10s %10s  %s\n", "system", "clients", "tps", "grouped / it", "ms", "CPU ms", "retries", "ms by transaction")
+	for _, n := range c.o.clients {
+		if n >= manyClients && c.pooled.host != "" {
+			c.inTurns(n, grouped, hashed, other, tpccRun{system: c.pooled, data: hash})
+		} else {
+			c.inTurns(n, runs...)
 		}
-		for _, r := range runs {
-			for _, n := range c.o.clients {
-				if r.host == "" || r.host == c.pooled.host && n < manyClients {
-					continue
-				}
-				runTPCC(r.system, r.data, n, c.o.time/2)
-				before := harness.ProcessorTime(r.pids)
-				m := runTPCC(r.system, r.data, n, c.o.time)
-				m.processor = ms(harness.ProcessorTime(r.pids)-before) / max(m.tps*c.o.time.Seconds(), 1)
-				fmt.Printf("%-14s %8d %10.0f %10.2f %10.3f %10.3f  %s\n", r.name, n, m.tps, m.latency, m.processor, m.retries, m.detail)
-			}
+	}
+	if c.o.groups > 1 {
+		fmt.Println("# the terminals of each warehouse at the node that leads its group")
+		c.once(grouped, grouped.goNear)
+		hashed.near = grouped.near
+		grouped.measure(16, 2*comeTime)
+		for _, n := range c.o.clients {
+			c.inTurns(n, grouped, hashed)
 		}
-		if err := onceConnected(runs[0].system, runs[0].data.Check); err != nil {
-			c.r.Fatalf("%s: %v", runs[0].name, err)
+	}
+	for _, r := range runs {
+		c.once(r, r.data.Check)
+	}
+}
+
+func (c *comparison) once(r tpccRun, f func(context.Context, *pgx.Conn) error) {
+	if err := onceConnected(r.system, f); err != nil {
+		c.r.Fatalf("tpcc, %s: %v", r.name, err)
+	}
+}
+
+// goNear has the warehouses of each partition served by one node.
+func (r *tpccRun) goNear(ctx context.Context, conn *pgx.Conn) error {
+	rows, err := conn.Query(ctx, "SELECT w_id, _partition FROM warehouse")
+	if err != nil {
+		return err
+	}
+	r.near = map[int]string{}
+	var warehouse, partition int
+	_, err = pgx.ForEachRow(rows, []any{&warehouse, &partition}, func() error {
+		r.near[warehouse] = r.hosts[(partition-1)%len(r.hosts)]
+		return nil
+	})
+	return err
+}
+
+// inTurns measures systems round by round, and prints a line for each, with the ratio of the first one to it.
+func (c *comparison) inTurns(clients int, runs ...tpccRun) {
+	counts, used := make([]mixed, len(runs)), make([]time.Duration, len(runs))
+	for i := range counts {
+		counts[i] = newMixed()
+	}
+	for range c.o.rounds {
+		for i, r := range runs {
+			before := harness.ProcessorTime(r.pids)
+			counts[i].add(r.measure(clients, c.o.time))
+			used[i] += harness.ProcessorTime(r.pids) - before
 		}
+	}
+	length := time.Duration(c.o.rounds) * c.o.time
+	for i, r := range runs {
+		m := counts[i].over(length)
+		fmt.Printf("%-14s %8d %10.0f %12.2f %10.2f %10.3f %10.3f  %s\n", r.name, clients, m.tps, counts[0].over(length).tps/m.tps,
+			m.latency, ms(used[i])/max(m.tps*length.Seconds(), 1), m.retries, m.detail)
 	}
 }
 
@@ -80,29 +140,38 @@ func newMixed() mixed {
 	return mixed{map[string]int{}, map[string]int{}, map[string]time.Duration{}, map[string]int{}}
 }
 
-// runTPCC has each client execute transactions for a while.
-func runTPCC(s system, data tpcc.Data, clients int, length time.Duration) measured {
+// measure has each client execute transactions for a while.
+func (r tpccRun) measure(clients int, length time.Duration) mixed {
 	ctx, cancel := context.WithTimeout(context.Background(), length+time.Minute)
 	defer cancel()
 	counts, end := make([]mixed, clients), time.Now().Add(length)
 	var running sync.WaitGroup
 	for i := range clients {
-		running.Go(func() { counts[i] = terminal(ctx, s, data, i, end) })
+		running.Go(func() { counts[i] = r.terminal(ctx, 1+i%r.data.Warehouses, end) })
 	}
 	running.Wait()
 	all := newMixed()
 	for _, m := range counts {
-		for name, n := range m.done {
-			all.done[name] += n
-			all.took[name] += m.took[name]
-		}
-		for name, n := range m.retries {
-			all.retries[name] += n
-		}
-		for name, n := range m.errors {
-			all.errors[name] += n
-		}
+		all.add(m)
 	}
+	return all
+}
+
+func (all mixed) add(m mixed) {
+	for name, n := range m.done {
+		all.done[name] += n
+		all.took[name] += m.took[name]
+	}
+	for name, n := range m.retries {
+		all.retries[name] += n
+	}
+	for name, n := range m.errors {
+		all.errors[name] += n
+	}
+}
+
+// over is what the counts come to where they were made in so much time.
+func (all mixed) over(length time.Duration) measured {
 	var out measured
 	done, took, retries := 0, time.Duration(0), 0
 	for _, name := range slices.Sorted(maps.Keys(all.done)) {
@@ -122,8 +191,9 @@ func runTPCC(s system, data tpcc.Data, clients int, length time.Duration) measur
 }
 
 // terminal is one client.
-func terminal(ctx context.Context, s system, data tpcc.Data, i int, end time.Time) mixed {
-	m := newMixed()
+func (r tpccRun) terminal(ctx context.Context, warehouse int, end time.Time) mixed {
+	m, s := newMixed(), r.system
+	s.host = cmp.Or(r.near[warehouse], s.host)
 	cfg, err := pgx.ParseConfig(s.dsn())
 	if err != nil {
 		m.errors[err.Error()]++
@@ -138,7 +208,7 @@ func terminal(ctx context.Context, s system, data tpcc.Data, i int, end time.Tim
 		return m
 	}
 	defer conn.Close(ctx)
-	t := data.Terminal(conn, 1+i%data.Warehouses, uint64(i))
+	t := r.data.Terminal(conn, warehouse, rand.Uint64())
 	for began := time.Now(); time.Now().Before(end); {
 		name, err := t.Next(ctx)
 		var pg *pgconn.PgError
