@@ -39,6 +39,7 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 		s.fix()
 	}
 	lock := advisory.Lock{Mode: advisory.Exclusive, Key: keyOfLock(args)}
+	lock.Key.Database = s.database
 	if strings.HasSuffix(function, "_shared") {
 		lock.Mode = advisory.Shared
 	}

@@ -61,11 +61,11 @@ func (s *Session) announce(events []notify.Event) {
 	var list []notify.Notification
 	for _, e := range events {
 		if e.Kind == notify.Notifies {
-			list = append(list, notify.Notification{PID: s.start.PID, Channel: e.Channel, Payload: e.Payload})
+			list = append(list, notify.Notification{PID: s.start.PID, Channel: e.Channel, Payload: e.Payload, Database: s.database})
 			continue
 		}
 		if s.listener == nil && e.Kind == notify.Listens {
-			s.listener = s.backend.deps.Channels.Open(s.start.PID, s.start.Memory.Beside(), s.start.Wake)
+			s.listener = s.backend.deps.Channels.Open(s.start.PID, s.database, s.start.Memory.Beside(), s.start.Wake)
 		}
 		switch {
 		case s.listener == nil:

@@ -12,6 +12,8 @@ type Key struct {
 	Class, Object uint32
 	// Pair says that the key was given as two numbers: these are other locks than those of one.
 	Pair bool
+	// Database has locks of its own; 0 is the first one.
+	Database object.OID `json:",omitempty"`
 }
 
 // Mode is how a session has an advisory lock: shared, exclusive, or both.

@@ -21,6 +21,13 @@ import (
 type Notification struct {
 	PID              uint32 // of who has said it
 	Channel, Payload string
+	Database         object.OID `json:",omitempty"` // only sessions in it hear; 0: the first one
+}
+
+// topic is a channel of one database.
+type topic struct {
+	database object.OID
+	channel  string
 }
 
 // Transport is what this package needs of the cluster transport.
@@ -53,7 +60,7 @@ type Channels struct {
 	sending sync.Mutex // who sends; it is taken before mu: all nodes get the same order
 
 	mu        sync.Mutex // guards what follows, and listeners
-	channels  map[string][]*Listener
+	channels  map[topic][]*Listener
 	listeners map[*Listener]struct{}
 	heard     map[object.NodeID]position
 	delivered uint64
@@ -71,7 +78,7 @@ func New(cfg Config) (*Channels, error) {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Channels{
-		cfg: cfg, queued: maxQueued, channels: make(map[string][]*Listener), listeners: make(map[*Listener]struct{}), heard: make(map[object.NodeID]position),
+		cfg: cfg, queued: maxQueued, channels: make(map[topic][]*Listener), listeners: make(map[*Listener]struct{}), heard: make(map[object.NodeID]position),
 	}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	for _, node := range cfg.Nodes {
@@ -129,21 +136,22 @@ func (c *Channels) Send(list []Notification) {
 
 // deliver hands notifications to sessions of this node. mu is held.
 func (c *Channels) deliver(list []Notification) {
-	runs := make(map[string]*run)
+	runs := make(map[topic]*run)
 	for _, n := range list {
-		if len(c.channels[n.Channel]) == 0 {
+		to := topic{n.Database, n.Channel}
+		if len(c.channels[to]) == 0 {
 			continue
 		}
-		r := runs[n.Channel]
+		r := runs[to]
 		if r == nil {
 			r = new(run)
-			runs[n.Channel] = r
+			runs[to] = r
 		}
 		c.delivered++
 		r.list, r.bytes = append(r.list, numbered{n, c.delivered}), r.bytes+size(&n)
 	}
-	for channel, r := range runs {
-		for _, l := range c.channels[channel] {
+	for to, r := range runs {
+		for _, l := range c.channels[to] {
 			l.add(r)
 		}
 	}
@@ -205,9 +213,10 @@ func (c *Channels) loseAll() {
 
 // Listener has the channels that a session listens to, and what has come.
 type Listener struct {
-	c    *Channels
-	pid  uint32
-	wake func()
+	c        *Channels
+	pid      uint32
+	database object.OID
+	wake     func()
 
 	// Channels.mu guards what follows.
 	on           map[string]uint64 // channels, and how many the session had begun to listen to before
@@ -219,11 +228,12 @@ type Listener struct {
 	ended        bool
 }
 
-// Open makes a session's listener, which has to be closed. Its account is its own: others add to it what they say.
+// Open makes the listener of a session in a database (0: the first one), which has to be closed.
+// Its account is its own: others add to it what they say.
 // wake is called when something has come; it must not block, nor call the listener.
-func (c *Channels) Open(pid uint32, account *memory.Account, wake func()) *Listener {
+func (c *Channels) Open(pid uint32, database object.OID, account *memory.Account, wake func()) *Listener {
 	l := &Listener{
-		c: c, pid: pid, wake: wake, on: make(map[string]uint64),
+		c: c, pid: pid, database: database, wake: wake, on: make(map[string]uint64),
 		room: memory.Hold{Account: account}, memory: memory.Hold{Account: account},
 	}
 	c.mu.Lock()
@@ -272,7 +282,8 @@ func (l *Listener) Listen(channel string) {
 	channel = strings.Clone(channel) // it outlives the message
 	l.on[channel] = l.begun
 	l.begun++
-	l.c.channels[channel] = append(l.c.channels[channel], l)
+	to := topic{l.database, channel}
+	l.c.channels[to] = append(l.c.channels[to], l)
 }
 
 // Unlisten ends that; without a name, for all channels.
@@ -295,9 +306,10 @@ func (l *Listener) leave(channel string) {
 	}
 	delete(l.on, channel)
 	_ = l.room.Add(context.Background(), -int64(channelBytes+len(channel))) // that cannot fail
-	left := slices.DeleteFunc(l.c.channels[channel], func(other *Listener) bool { return other == l })
-	if l.c.channels[channel] = left; len(left) == 0 {
-		delete(l.c.channels, channel)
+	to := topic{l.database, channel}
+	left := slices.DeleteFunc(l.c.channels[to], func(other *Listener) bool { return other == l })
+	if l.c.channels[to] = left; len(left) == 0 {
+		delete(l.c.channels, to)
 	}
 }
 

@@ -3,7 +3,7 @@
 // A transaction keeps what it says in Events. When it is committed its node sends that to all nodes, in the order
 // of commits, and each node hands it to its sessions that listen:
 //
-//	listener := channels.Open(pid, account, wake)
+//	listener := channels.Open(pid, database, account, wake)
 //	listener.Listen("orders")
 //	channels.Send(list)
 //	listener.Take(tellClient)

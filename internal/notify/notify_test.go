@@ -89,7 +89,7 @@ func TestOrder(t *testing.T) {
 	n.fail = 3
 	var listeners []*Listener
 	for i, node := range []object.NodeID{"n1", "n2", "n3"} {
-		l := all[node].Open(uint32(i+1), nil, func() {})
+		l := all[node].Open(uint32(i+1), 0, nil, func() {})
 		defer l.Close()
 		l.Listen("c")
 		listeners = append(listeners, l)
@@ -111,7 +111,7 @@ func TestOrder(t *testing.T) {
 // was too much.
 func TestOutOfReach(t *testing.T) {
 	n, all := start(t, "n1", "n2")
-	l := all["n2"].Open(2, nil, func() {})
+	l := all["n2"].Open(2, 0, nil, func() {})
 	defer l.Close()
 	l.Listen("c")
 	cut := func(on bool) {
@@ -152,7 +152,7 @@ func TestOutOfReach(t *testing.T) {
 func TestManySendMuch(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	all["n1"].queued = 1 << 20
-	l := all["n2"].Open(2, nil, func() {})
+	l := all["n2"].Open(2, 0, nil, func() {})
 	defer l.Close()
 	l.Listen("c")
 	var loud []Notification
@@ -185,13 +185,13 @@ func TestChannelsTakeMemory(t *testing.T) {
 		defer n.mu.Unlock()
 		return n.ended[pid]
 	}
-	greedy := all["n1"].Open(1, budget.Open(), func() {})
+	greedy := all["n1"].Open(1, 0, budget.Open(), func() {})
 	for i := 0; !ended(1); i++ {
 		if greedy.Listen(fmt.Sprint(i)); i > 1<<20 {
 			t.Fatal("a session listens to a million channels")
 		}
 	}
-	l := all["n1"].Open(2, budget.Open(), func() {})
+	l := all["n1"].Open(2, 0, budget.Open(), func() {})
 	l.Listen("c")
 	l.Listen("d")
 	l.Listen("c")
@@ -253,7 +253,7 @@ func TestEvents(t *testing.T) {
 func TestTakenNotificationsHoldMemory(t *testing.T) {
 	_, all := start(t, "n1")
 	budget := memory.New(memory.Config{Bytes: 16 << 20})
-	l := all["n1"].Open(1, budget.Open(), func() {})
+	l := all["n1"].Open(1, 0, budget.Open(), func() {})
 	defer l.Close()
 	l.Listen("0")
 	l.Listen("1")
@@ -278,7 +278,7 @@ func TestListenersShareNotifications(t *testing.T) {
 	const listeners = 100
 	_, all := start(t, "n1")
 	for pid := range uint32(listeners) {
-		l := all["n1"].Open(pid, nil, func() {})
+		l := all["n1"].Open(pid, 0, nil, func() {})
 		defer l.Close()
 		l.Listen("c")
 	}

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -377,7 +378,7 @@ func pgLocks(r *rows) {
 	}
 	for _, l := range locks {
 		r.set("locktype", text("advisory"))
-		r.set("database", integer(catalog.Database))
+		r.set("database", integer(cmp.Or(l.Lock.Key.Database, catalog.Database)))
 		r.set("classid", integer(l.Lock.Key.Class))
 		r.set("objid", integer(l.Lock.Key.Object))
 		r.set("objsubid", integer(1))

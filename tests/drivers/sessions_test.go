@@ -97,3 +97,36 @@ func TestDeadlockOverAdvisoryLock(t *testing.T) {
 		}
 	}
 }
+
+// TestDatabasesAreApart holds that each database has its own channels and advisory locks.
+func TestDatabasesAreApart(t *testing.T) {
+	first := connect(t, pgx.QueryExecModeExec)
+	must(t, first, "CREATE DATABASE go_channels")
+	defer must(t, first, "DROP DATABASE go_channels WITH (FORCE)")
+	config := first.Config()
+	config.Database, config.OnNotification = "go_channels", nil // the first connection's would keep them
+	other, err := pgx.ConnectConfig(limited(t), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close(limited(t))
+
+	must(t, other, "LISTEN go_both")
+	must(t, first, "NOTIFY go_both, 'foreign'")
+	must(t, other, "NOTIFY go_both, 'own'")
+	if n, err := other.WaitForNotification(limited(t)); err != nil || n.Payload != "own" {
+		t.Errorf("got %+v, %v", n, err)
+	}
+
+	for _, conn := range []*pgx.Conn{first, other} {
+		var granted bool
+		if err := conn.QueryRow(limited(t), "SELECT pg_try_advisory_lock(79)").Scan(&granted); err != nil || !granted {
+			t.Errorf("in database %s: %v, %v", conn.Config().Database, granted, err)
+		}
+	}
+	var here int
+	if err := other.QueryRow(limited(t), `SELECT count(*) FROM pg_locks JOIN pg_database d ON d.oid = database
+		WHERE objid = 79 AND datname = current_database()`).Scan(&here); err != nil || here != 1 {
+		t.Errorf("pg_locks has %d of the database: %v", here, err)
+	}
+}
