@@ -25,6 +25,9 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	if s.On == "role" {
 		return b.commentRole(s)
 	}
+	if d := b.Config.Catalog.Extension(s.Name.Name); s.On == "extension" && d != nil && d.Schema == catalog.CatalogSchema {
+		return b.commentBuiltinExtension(s, d)
+	}
 	c := catalog.Comment{Text: s.Text}
 	id, class, err := b.commented(s, &c)
 	if err != nil {
@@ -35,6 +38,15 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	e.Comment(c)
 	p.Root = &plan.ChangeEntries{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
 	return p, nil
+}
+
+// commentBuiltinExtension binds a comment on the extension that all databases share. It keeps the one that it has,
+// which older dumps set anew.
+func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) (*plan.Plan, error) {
+	if !slices.ContainsFunc(catalog.Extensions(), func(x catalog.Extension) bool { return x.Name == d.Name && x.About == s.Text }) {
+		return nil, pgerror.NotSupported("changing the comment on extension %q", d.Name)
+	}
+	return &plan.Plan{Tag: "COMMENT", Root: &plan.ChangeDefinitions{}}, nil
 }
 
 // commentRole binds COMMENT ON ROLE.
@@ -72,7 +84,7 @@ func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, cata
 		if d == nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.Qualified(name))
 		}
-		return d.OID, d.Class, nil
+		return d.OID, d.Class, refuseExtensionType(d, "COMMENT ON TYPE")
 	case "index":
 		a, _, err := b.indexOf(name, false)
 		if err != nil {

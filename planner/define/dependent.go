@@ -78,7 +78,7 @@ func (b *binder) definitionDependent(d *catalog.Definition) dependent {
 	if d.Sequence != nil {
 		x.within = []dependentID{{oid: d.Sequence.Owner.Table}}
 	}
-	if (datum.Type{OID: uint32(d.OID)}).IsCIText() {
+	if ofExtension(d) {
 		x.within = []dependentID{{oid: b.Config.Catalog.Extension(d.Name).OID}}
 	}
 	return x

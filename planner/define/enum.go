@@ -90,6 +90,9 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	if err := isDomain(old, s.Domain); err != nil {
 		return nil, err
 	}
+	if err := refuseExtensionType(old, "ALTER TYPE"); err != nil {
+		return nil, err
+	}
 	b.NeedOwner(old.OID, old.Class)
 	p, next := &plan.Plan{Tag: "ALTER TYPE"}, *old
 	if s.Domain {
@@ -175,6 +178,10 @@ func (b *binder) dropType(s *ast.DropType) (*plan.Plan, error) {
 		}
 		if err := isDomain(t, s.Domain); err != nil {
 			return nil, err
+		}
+		if ofExtension(t) {
+			return nil, pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop type %[1]s because extension %[1]s requires it", t.Name).
+				WithHint("You can drop extension %s instead.", t.Name)
 		}
 		b.NeedOf(catalog.Need{OID: t.OID, Class: t.Class, Owner: true, Within: t.Schema})
 		d.definition(t)

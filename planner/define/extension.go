@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -37,6 +38,17 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
+}
+
+// ofExtension reports whether a type is that of an extension, whose name it has.
+func ofExtension(d *catalog.Definition) bool { return datum.Type{OID: uint32(d.OID)}.IsCIText() }
+
+// refuseExtensionType refuses a statement about the type of an extension: the oracle keeps nothing about that.
+func refuseExtensionType(d *catalog.Definition, statement string) error {
+	if ofExtension(d) {
+		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)
+	}
+	return nil
 }
 
 // dropExtension binds DROP EXTENSION.

@@ -1,5 +1,6 @@
 -- The extension citext: its type, comparisons, functions, keys and indexes.
 CREATE EXTENSION IF NOT EXISTS citext;
+DROP TYPE citext CASCADE;
 CREATE TABLE users (email citext PRIMARY KEY, nick citext UNIQUE, tags citext[]);
 INSERT INTO users VALUES ('Ada@Example.com', 'Ada', '{A,b}'), ('bob@example.com', 'BOB', '{}'), ('emile@x.org', NULL, NULL);
 INSERT INTO users VALUES ('ada@example.COM', 'other', NULL);

@@ -51,3 +51,7 @@ SELECT obj_description('noted'::regclass);
 COMMENT ON SCHEMA public IS 'standard public schema';
 DROP TABLE noted;
 DROP SEQUENCE notes;
+
+-- Older dumps begin with this.
+COMMENT ON EXTENSION plpgsql IS 'PL/pgSQL procedural language';
+SELECT obj_description(oid, 'pg_extension') FROM pg_extension WHERE extname = 'plpgsql';
