@@ -377,6 +377,8 @@ func (a *alterer) setTriggers(x *ast.SetTriggers) error {
 func (a *alterer) setSchema(x *ast.SetSchema) error {
 	schema := a.binder.Config.Catalog.Schema(x.Schema.Name)
 	switch {
+	case a.binder.Config.Catalog.Temporary(a.table), x.Schema.Name == "pg_temp", strings.HasPrefix(x.Schema.Name, catalog.TemporaryPrefix):
+		return pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
 	case schema == nil:
 		return bind.NoSchema(x.Schema.Name)
 	case schema.ID == a.table.Schema:

@@ -66,3 +66,10 @@ select relname, relnamespace = pg_my_temp_schema() from pg_class where relname l
 select currval('pg_temp.tt_a_seq');
 insert into tt default values returning a;
 select currval('pg_temp.tt_a_seq'), 'pg_temp.tt'::regclass;
+
+-- A table stays temporary, or permanent.
+create temp table staying (a int);
+create table lasting (a int);
+alter table staying set schema public;
+alter table lasting set schema pg_temp;
+drop table staying, lasting;
