@@ -257,7 +257,7 @@ func checkCommand(c logCommand) error {
 	case nil:
 		return errMalformed
 	case *createTable:
-		return checkTable(c.Spec.Table)
+		return cmp.Or(checkTable(c.Spec.Table), checkComments(catalog.TableClass, c.Spec.Comments))
 	case *alterTable:
 		return checkTable(c.Change.Table)
 	case *dropTables:

@@ -27,16 +27,24 @@ func checkEntries(c *catalog.EntryChange) error {
 		for _, l := range e.Columns {
 			n += len(l)
 		}
-		size := 0
-		for _, c := range e.Comments {
-			size += len(c.Text) + len(c.Name)
-		}
-		if size > maxComments {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "the comments on a %s and its parts can take %d bytes, not %d", e.Class, maxComments, size)
+		if err := checkComments(e.Class, e.Comments); err != nil {
+			return err
 		}
 		if n > maxGrants {
 			return pgerror.New(pgerror.ProgramLimitExceeded, "a %s can have %d grants, not %d", e.Class, maxGrants, n)
 		}
+	}
+	return nil
+}
+
+// checkComments refuses more comments than an entry can have.
+func checkComments(class catalog.Class, comments []catalog.Comment) error {
+	size := 0
+	for _, c := range comments {
+		size += len(c.Text) + len(c.Name)
+	}
+	if size > maxComments {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "the comments on a %s and its parts can take %d bytes, not %d", class, maxComments, size)
 	}
 	return nil
 }
@@ -68,7 +76,7 @@ func (t *tx) removeEntry(id object.OID) {
 }
 
 // own makes the entry of something new in a schema, or in none, which belongs to a role.
-func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object.RoleID) {
+func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object.RoleID, comments ...catalog.Comment) {
 	if owner == 0 {
 		owner = catalog.BootstrapRole
 	}
@@ -76,7 +84,9 @@ func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object
 	if role == nil {
 		role = &catalog.Role{ID: owner}
 	}
-	t.setEntry(role.NewEntry(id, c, schema))
+	e := role.NewEntry(id, c, schema)
+	e.Comments = comments
+	t.setEntry(e)
 }
 
 // ownerOf is the owner of a table.

@@ -10,6 +10,8 @@ type TableSpec struct {
 	IfNotExists bool
 	// Owner is whose it will be; 0 (logs of before): the bootstrap role's.
 	Owner object.RoleID `json:",omitempty"`
+	// Comments are those that its parts begin with.
+	Comments []Comment `json:",omitempty"`
 }
 
 // TableRef names a table as of one version. The oracle refuses a change whose

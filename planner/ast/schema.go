@@ -39,7 +39,7 @@ type LikeTable struct {
 	Name   TableName
 	Before int // the number of the table's own columns that were written before it
 
-	Defaults, Identity, Generated, Constraints, Indexes bool
+	Defaults, Identity, Generated, Constraints, Indexes, Comments bool
 }
 
 // ColumnDef is the definition of a column.

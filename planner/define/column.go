@@ -15,14 +15,15 @@ import (
 
 // definer builds a table's descriptor.
 type definer struct {
-	binder  *binder
-	table   *catalog.Table
-	pending []pendingCheck
-	uniques []pendingKey // UNIQUE constraints, and added primary keys, that wait until all columns are known
-	keys    []pendingKey // FOREIGN KEYs
-	values  []pendingValue
-	keyed   bool            // there is a primary key
-	fresh   map[string]bool // names of the CHECKs that were added
+	binder   *binder
+	table    *catalog.Table
+	pending  []pendingCheck
+	uniques  []pendingKey // UNIQUE constraints, and added primary keys, that wait until all columns are known
+	keys     []pendingKey // FOREIGN KEYs
+	values   []pendingValue
+	keyed    bool              // there is a primary key
+	fresh    map[string]bool   // names of the CHECKs that were added
+	comments []catalog.Comment // that LIKE has copied
 }
 
 // pendingCheck is a CHECK that waits until all columns are known.

@@ -38,6 +38,7 @@ func (d *definer) like(l *ast.LikeTable) error {
 			return err
 		}
 		d.table.Columns = append(d.table.Columns, c)
+		d.likeComment(l, from, catalog.Comment{Part: catalog.ColumnPart, Column: i + 1}, catalog.Comment{Column: to[i] + 1})
 	}
 	if l.Constraints {
 		for _, c := range from.Checks {
@@ -49,12 +50,26 @@ func (d *definer) like(l *ast.LikeTable) error {
 			}
 			c.NotValid = false
 			d.table.Checks = append(d.table.Checks, c)
+			d.likeComment(l, from, catalog.Comment{Part: catalog.ConstraintPart, Name: c.Name}, catalog.Comment{Name: c.Name})
 		}
 	}
 	if l.Indexes {
 		return d.likeIndexes(l, from, to)
 	}
 	return nil
+}
+
+// likeComment copies the comment on a part, if that is wanted. to has the number or the name of the part's copy.
+func (d *definer) likeComment(l *ast.LikeTable, from *catalog.Table, part, to catalog.Comment) {
+	if !l.Comments {
+		return
+	}
+	for _, c := range d.binder.Config.Catalog.Entry(from.OID, catalog.TableClass).Comments {
+		if c.Part == part.Part && c.Column == part.Column && c.Name == part.Name {
+			to.Part, to.Text = c.Part, c.Text
+			d.comments = append(d.comments, to)
+		}
+	}
 }
 
 // likeColumn is a column as the copy has it. A serial column draws from the same sequence, an identity column
@@ -148,6 +163,7 @@ func (d *definer) likeIndexes(l *ast.LikeTable, from *catalog.Table, to map[int]
 		if err := d.addIndex(copied); err != nil {
 			return err
 		}
+		d.likeComment(l, from, catalog.Comment{Part: catalog.IndexPart, Name: x.Name}, catalog.Comment{Name: copied.Name})
 	}
 	return nil
 }

@@ -158,12 +158,10 @@ func (p *parser) likeTable(before int) (ast.LikeTable, error) {
 		case "indexes":
 			l.Indexes = on
 		case "comments":
-			if on {
-				return l, p.unsupported(at(option), "LIKE ... INCLUDING COMMENTS")
-			}
+			l.Comments = on
 		case "compression", "statistics", "storage": // ssmr has none of these
 		case "all":
-			l.Defaults, l.Identity, l.Generated, l.Constraints, l.Indexes = on, on, on, on, on
+			l.Defaults, l.Identity, l.Generated, l.Constraints, l.Indexes, l.Comments = on, on, on, on, on, on
 		default:
 			p.i--
 			return l, p.syntaxError()

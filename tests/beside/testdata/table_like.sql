@@ -33,3 +33,21 @@ CREATE UNIQUE INDEX ON like_twice (a) WHERE b > 0;
 CREATE TABLE like_twice_copy (LIKE like_twice INCLUDING INDEXES);
 SELECT indexname, indexdef FROM pg_indexes WHERE tablename = 'like_twice_copy' ORDER BY 1;
 DROP TABLE like_twice, like_twice_copy;
+
+-- Comments are copied with what they are about. That on the table is not.
+CREATE TABLE like_told (gone int, a int CONSTRAINT like_small CHECK (a < 9), b text);
+ALTER TABLE like_told DROP gone;
+CREATE INDEX like_by_b ON like_told (b);
+COMMENT ON TABLE like_told IS 'table';
+COMMENT ON COLUMN like_told.b IS 'column';
+COMMENT ON CONSTRAINT like_small ON like_told IS 'check';
+COMMENT ON INDEX like_by_b IS 'index';
+BEGIN;
+CREATE TABLE like_told_all (x int, y int, LIKE like_told INCLUDING ALL);
+SELECT col_description('like_told_all'::regclass, 4);
+COMMIT;
+CREATE TABLE like_told_only (LIKE like_told INCLUDING COMMENTS);
+CREATE TABLE like_told_not (LIKE like_told INCLUDING ALL EXCLUDING COMMENTS);
+SELECT relname, objsubid, description FROM pg_description JOIN pg_class c ON c.oid = objoid WHERE relname LIKE 'like_told%' ORDER BY 1, 2;
+SELECT conrelid::regclass::text, obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conname = 'like_small' ORDER BY 1;
+DROP TABLE like_told, like_told_all, like_told_only, like_told_not;
