@@ -261,7 +261,7 @@ func pgAttribute(r *rows) {
 // pgAttrdef is pg_attrdef.
 func pgAttrdef(r *rows) {
 	for _, c := range r.classesOf("adrelid") {
-		if c.kind != tableKind || c.table == nil {
+		if c.kind != tableKind && c.kind != viewKind || c.table == nil {
 			continue
 		}
 		for i := range c.table.Columns {

@@ -143,7 +143,7 @@ func pgDescription(r *rows) {
 	}
 }
 
-// pgShdescription is pg_shdescription: comments on roles, and on the database.
+// pgShdescription is pg_shdescription: comments on roles, and on databases.
 func pgShdescription(r *rows) {
 	pass := func(id, class uint32, description string) bool {
 		r.set("objoid", integer(id))
@@ -156,8 +156,10 @@ func pgShdescription(r *rows) {
 			return
 		}
 	}
-	for _, c := range r.Entry(r.DatabaseOID(), catalog.DatabaseClass).Comments {
-		pass(uint32(r.DatabaseOID()), databaseRelation, c.Text)
+	for _, c := range r.comments() {
+		if c.class == databaseRelation && !pass(c.object, c.class, c.text) {
+			return
+		}
 	}
 }
 
@@ -217,7 +219,7 @@ func sharedDescription(s *Source, a []datum.Datum) (datum.Datum, error) {
 		if r := s.RoleByID(object.RoleID(id)); r != nil {
 			return textOrNull(r.Comment), nil
 		}
-	case a[1].Text() == "pg_database" && id == uint32(s.DatabaseOID()):
+	case a[1].Text() == "pg_database":
 		return s.descriptionOf(id, databaseRelation, 0), nil
 	}
 	return datum.Null, nil

@@ -41,7 +41,7 @@ func TestDump(t *testing.T) {
 	if sorted(got) != sorted(want) { // rows come in any order
 		t.Errorf("the dump of what was restored differs:\n%s\nwas\n%s", got, want)
 	}
-	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'"} {
+	for _, part := range []string{"CREATE TABLE shop.orders", "\ttab\\t\t", "10.0.0.1/8", "setval('public.tickets', 100, true)", "users_active", "'who we know'", "DEFAULT 180"} {
 		if !strings.Contains(want, part) {
 			t.Errorf("%q is not in the dump", part)
 		}

@@ -32,3 +32,8 @@ DROP ROLE poor;
 CREATE DATABASE another NONSENSE 5;
 SELECT count(*) FROM pg_database WHERE datname IN ('another', 'Third');
 DROP TABLE here;
+CREATE DATABASE described;
+COMMENT ON DATABASE described IS 'seen from others';
+SELECT shobj_description(d.oid, 'pg_database'), description FROM pg_database d JOIN pg_shdescription ON objoid = d.oid WHERE datname = 'described';
+DROP DATABASE described;
+SELECT count(*) FROM pg_shdescription WHERE description = 'seen from others';

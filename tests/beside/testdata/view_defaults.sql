@@ -17,6 +17,7 @@ INSERT INTO vd_outer (id) SELECT 12 RETURNING *;
 UPDATE vd_outer SET n = DEFAULT, label = DEFAULT WHERE id = 11 RETURNING *;
 UPDATE vd_inner SET n = DEFAULT, label = DEFAULT WHERE id = 1 RETURNING *;
 INSERT INTO vd_outer VALUES (1, 9, 'x') ON CONFLICT (id) DO UPDATE SET n = DEFAULT RETURNING *;
+SELECT adrelid::regclass::text, adnum, pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid IN ('vd_inner'::regclass, 'vd_outer'::regclass) ORDER BY 1, 2;
 SELECT column_name, column_default FROM information_schema.columns WHERE table_name = 'vd_inner' ORDER BY ordinal_position;
 CREATE OR REPLACE VIEW vd_outer AS SELECT id, n, label, g FROM vd_inner;
 ALTER VIEW vd_outer ALTER COLUMN id SET DEFAULT nextval('vd_numbers');

@@ -57,3 +57,6 @@ ALTER SEQUENCE zz RENAME TO zzz;
 -- A dump makes such a view twice, and both have to have the same types.
 CREATE TABLE heights (id int PRIMARY KEY, height positive);
 CREATE VIEW heights_counted AS SELECT id, height, count(*) FROM heights GROUP BY id;
+
+CREATE VIEW high AS SELECT id, height FROM heights;
+ALTER VIEW high ALTER height SET DEFAULT 180;
