@@ -35,6 +35,11 @@ var absent = []struct{ what, types, functions string }{
 		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
 	{"pg_trgm's similarity of words", "", "strict_word_similarity word_similarity"},
+	{"a threshold of similarity that can be set", "", "set_limit show_limit"},
+	{"addresses of objects", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
+	{"files of PostgreSQL's kind", "", `
+		pg_control_checkpoint pg_control_init pg_control_recovery pg_control_system pg_filenode_relation pg_ls_archive_statusdir
+		pg_ls_dir pg_ls_logdir pg_ls_tmpdir pg_ls_waldir pg_stat_file pg_tablespace_databases`},
 	{"amounts of money", "money", "cash_words money"},
 	{"hardware addresses of 8 bytes", "macaddr8", "macaddr8 macaddr8_set7bit"},
 	{"cursors as values", "refcursor", ""},
@@ -45,7 +50,7 @@ var absent = []struct{ what, types, functions string }{
 	{"a write-ahead log of PostgreSQL's kind", "pg_lsn", `
 		pg_backup_start pg_backup_stop pg_create_restore_point pg_current_wal_flush_lsn pg_current_wal_insert_lsn
 		pg_current_wal_lsn pg_get_replication_slots pg_last_wal_receive_lsn pg_last_wal_replay_lsn
-		pg_last_xact_replay_timestamp pg_logical_emit_message pg_switch_wal pg_wal_lsn_diff pg_walfile_name
+		pg_last_xact_replay_timestamp pg_logical_emit_message pg_switch_wal pg_wal_lsn_diff pg_walfile_name pg_walfile_name_offset
 		pg_create_logical_replication_slot pg_create_physical_replication_slot
 		pg_logical_slot_get_binary_changes pg_logical_slot_get_changes pg_logical_slot_peek_binary_changes
 		pg_logical_slot_peek_changes pg_replication_slot_advance`},
@@ -73,8 +78,16 @@ func AbsentType(name string) *pgerror.Error {
 
 // AbsentFunction does so for functions.
 func AbsentFunction(name string) *pgerror.Error {
+	if countsOfServer(name) && len(catalog().byName[name]) == 0 {
+		return refuseAbsent("function", name, "the counters of PostgreSQL's statistics")
+	}
 	_, functions := absentNames()
 	return refuseAbsent("function", name, functions[name])
+}
+
+// countsOfServer reports whether a function is one of the many that read or reset PostgreSQL's statistics.
+func countsOfServer(name string) bool {
+	return strings.HasPrefix(name, "pg_stat_get_") || strings.HasPrefix(name, "pg_stat_reset")
 }
 
 func refuseAbsent(kind, name, what string) *pgerror.Error {

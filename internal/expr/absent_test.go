@@ -23,6 +23,9 @@ func TestAbsent(t *testing.T) {
 			t.Errorf("type %s is there", name)
 		}
 	}
+	if AbsentFunction("pg_stat_get_live_tuples") == nil || AbsentFunction("pg_stat_get_numscans") != nil {
+		t.Error("of the functions of statistics, only those that are not there are absent")
+	}
 	if _, err := ResolveFunction("to_tsvectorr", nil); pgerror.As(err).Code != pgerror.UndefinedFunction {
 		t.Errorf("to_tsvectorr(): %v", err)
 	}

@@ -4,6 +4,15 @@ package expr
 // types, with the oids, types and properties that PostgreSQL 15 gives them (pg_proc).
 func catalogFunctions() []fun {
 	return []fun{
+		{90330, "_pg_char_max_length", "oid,int4", "int4", "sh", catalogFunction("_pg_char_max_length")},
+		{90331, "_pg_char_octet_length", "oid,int4", "int4", "sh", catalogFunction("_pg_char_octet_length")},
+		{90332, "_pg_datetime_precision", "oid,int4", "int4", "sh", catalogFunction("_pg_datetime_precision")},
+		{90333, "_pg_interval_type", "oid,int4", "text", "sh", catalogFunction("_pg_interval_type")},
+		{90334, "_pg_numeric_precision", "oid,int4", "int4", "sh", catalogFunction("_pg_numeric_precision")},
+		{90335, "_pg_numeric_precision_radix", "oid,int4", "int4", "sh", catalogFunction("_pg_numeric_precision_radix")},
+		{90336, "_pg_numeric_scale", "oid,int4", "int4", "sh", catalogFunction("_pg_numeric_scale")},
+		{90337, "_pg_truetypid", "record,record", "oid", "sh", catalogFunction("_pg_truetypid")},
+		{90338, "_pg_truetypmod", "record,record", "int4", "sh", catalogFunction("_pg_truetypmod")},
 		{1062, "aclitemeq", "aclitem,aclitem", "bool", "", opTextEq},
 		{3943, "acldefault", "char,oid", "_aclitem", "sh", catalogFunction("acldefault")},
 		{90300, "aclexplode.grantee", "_aclitem", "_oid", "sh", aclPart("aclexplode.grantee")},

@@ -33,6 +33,9 @@ func (b *Binder) extensionView(n catalog.Name) *plan.VirtualTable {
 
 // hasFunction reports whether the schema that a call names, if any, is one to find its function in.
 func (b *Binder) hasFunction(e *ast.Call) bool {
+	if strings.HasPrefix(e.Name, "_pg_") {
+		return e.Schema == "information_schema"
+	}
 	if e.Schema == "" || e.Schema == "pg_catalog" {
 		return true
 	}

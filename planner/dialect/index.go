@@ -161,9 +161,11 @@ func (p *parser) dropIndex() (ast.Statement, error) {
 
 // alterIndex reads ALTER INDEX. All that ssmr alters is the name.
 func (p *parser) alterIndex() (ast.Statement, error) {
-	start := p.i
 	r := &ast.AlterIndex{Pos: p.pos()}
 	p.i += 2
+	if p.atWord("all") {
+		return p.otherAlter(r.Pos, "INDEX")
+	}
 	r.IfExists = p.ifExists()
 	var err error
 	if r.Name, err = p.qualifiedName(); err != nil {
@@ -181,9 +183,18 @@ func (p *parser) alterIndex() (ast.Statement, error) {
 			}
 		}
 		return r, err
-	case p.word("set") && p.wordAndName("tablespace", defaultTablespace):
+	case p.atWords("set", "tablespace") && p.peek(2).text == defaultTablespace:
+		p.i += 3
 		return r, nil
+	case p.word("alter"): // how many statistics an expression is to have
+		if p.word("column"); p.tok().kind != kindInteger {
+			return nil, p.syntaxError()
+		}
+		if p.i++; !p.words("set", "statistics") {
+			return nil, p.syntaxError()
+		}
+		_, err = p.signedNumber()
+		return r, err
 	}
-	p.i = start
-	return p.otherObject("ALTER")
+	return p.otherAlter(r.Pos, "INDEX")
 }

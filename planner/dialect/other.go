@@ -179,3 +179,16 @@ func (p *parser) otherObject(verb string) (ast.Statement, error) {
 	}
 	return nil, p.syntaxError()
 }
+
+// otherAlter passes what ssmr cannot alter of a kind of thing that it has. It is named by its first words.
+func (p *parser) otherAlter(start ast.Pos, kind string) (ast.Statement, error) {
+	if p.tok().kind == kindEnd {
+		return nil, p.syntaxError()
+	}
+	u := &ast.Unsupported{Pos: start, What: "ALTER " + kind + " ... " + upper(p.advance().text)}
+	if p.tok().kind == kindKeyword {
+		u.What += " " + upper(p.tok().text)
+	}
+	p.i = len(p.toks) - 1
+	return u, nil
+}

@@ -83,7 +83,6 @@ func (p *parser) alterSettings(a *ast.AlterSettings) (ast.Statement, error) {
 
 // alterDatabase reads ALTER DATABASE ... SET, RESET, OWNER and RENAME; what else can be altered ssmr does not have.
 func (p *parser) alterDatabase() (ast.Statement, error) {
-	start := p.i
 	a := &ast.AlterSettings{Pos: p.pos(), OfDatabase: true}
 	p.i += 2
 	name, err := p.colID()
@@ -101,8 +100,8 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 		to, err := p.colID()
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Rename: &to}, err
 	}
-	p.i = start
-	return p.otherObject("ALTER")
+	p.word("with")
+	return p.otherAlter(a.Pos, "DATABASE")
 }
 
 // dropRole reads DROP ROLE, USER or GROUP.

@@ -95,6 +95,17 @@ var catalogFunctions = map[string]catalogFunction{
 	"row_security_active":                rowSecurityActive,
 	"shobj_description":                  sharedDescription,
 
+	// Those of information_schema.
+	"_pg_char_max_length":         typeMeasure("character_maximum_length"),
+	"_pg_char_octet_length":       typeMeasure("character_octet_length"),
+	"_pg_datetime_precision":      typeMeasure("datetime_precision"),
+	"_pg_interval_type":           typeMeasure("interval_type"),
+	"_pg_numeric_precision":       typeMeasure("numeric_precision"),
+	"_pg_numeric_precision_radix": typeMeasure("numeric_precision_radix"),
+	"_pg_numeric_scale":           typeMeasure("numeric_scale"),
+	"_pg_truetypid":               belowDomain("atttypid", "typbasetype", datum.OID),
+	"_pg_truetypmod":              belowDomain("atttypmod", "typtypmod", datum.Int4),
+
 	// Nobody counts these.
 	"age":                         always(datum.NewInt(0)),
 	"mxid_age":                    always(datum.NewInt(0)),

@@ -3,7 +3,6 @@ package pgcatalog
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -180,42 +179,7 @@ func (r *rows) typeNames(t datum.Type) {
 // typeColumns sets what the standard tells of a column's type.
 func (r *rows) typeColumns(t datum.Type) {
 	r.typeNames(t)
-	if n, ok := t.MaxLen(); ok {
-		r.set("character_maximum_length", integer(n))
-		r.set("character_octet_length", integer(4*n))
-	} else if t.IsBits() && t.Mod >= 0 {
-		r.set("character_maximum_length", integer(int(t.Mod)))
-	} else if t.IsString() && !t.Is(datum.Name) {
-		r.set("character_octet_length", integer(1<<30))
-	}
-	switch {
-	case t.IsInteger():
-		r.set("numeric_precision", integer(8*t.Len()))
-		r.set("numeric_precision_radix", integer(2))
-		r.set("numeric_scale", integer(0))
-	case t.IsFloat():
-		r.set("numeric_precision", integer(map[int16]int{4: 24, 8: 53}[t.Len()]))
-		r.set("numeric_precision_radix", integer(2))
-	case t.Is(datum.Numeric):
-		r.set("numeric_precision_radix", integer(10))
-		if precision, scale, ok := t.PrecisionScale(); ok {
-			r.set("numeric_precision", integer(precision))
-			r.set("numeric_scale", integer(scale))
-		}
-	case t.Is(datum.Date):
-		r.set("datetime_precision", integer(0))
-	case t.IsDateTime():
-		digits, ok := t.FractionDigits()
-		if !ok {
-			digits = 6
-		}
-		r.set("datetime_precision", integer(digits))
-	}
-	if t.Is(datum.Interval) {
-		if _, fields, ok := strings.Cut(t.String(), " "); ok {
-			r.set("interval_type", text(strings.ToUpper(fields)))
-		}
-	}
+	typeMeasures(t, r.set)
 }
 
 // infoConstraint is a constraint as information_schema tells of it.

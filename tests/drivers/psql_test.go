@@ -114,8 +114,12 @@ func TestPsqlRefusals(t *testing.T) {
 		t.Skip("about ssmr alone")
 	}
 	for input, want := range map[string]string{
-		"COPY x TO '/tmp/file';":                  "COPY TO a file is not supported",
-		"CREATE TYPE d AS RANGE (subtype = int);": "CREATE TYPE AS RANGE is not supported",
+		"COPY x TO '/tmp/file';":                                                  "COPY TO a file is not supported",
+		"CREATE TYPE d AS RANGE (subtype = int);":                                 "CREATE TYPE AS RANGE is not supported",
+		"ALTER DATABASE x CONNECTION LIMIT 5;":                                    "ALTER DATABASE ... CONNECTION LIMIT is not supported",
+		"COMMENT ON EXTENSION plpgsql IS NULL;":                                   `changing the comment on extension "plpgsql" is not supported`,
+		`CREATE EXTENSION IF NOT EXISTS citext \; COMMENT ON TYPE citext IS '';`:  "COMMENT ON TYPE citext",
+		`CREATE EXTENSION IF NOT EXISTS citext \; ALTER TYPE citext RENAME TO x;`: "ALTER TYPE citext",
 	} {
 		got, err := program(t, input+"\nSELECT 'goes', 'on';", "psql", "-XqAt", "-v", "VERBOSITY=verbose")
 		if err != nil || !strings.Contains(got, "0A000: ") || !strings.Contains(got, want) || !strings.HasSuffix(got, "goes|on\n") {

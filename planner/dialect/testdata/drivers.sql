@@ -429,7 +429,7 @@ alter table bank_accounts add primary key (aid);
 ----
 select count(*) from bank_branches;
 ----
-select o.n, p.partstrat, pg_catalog.count(i.inhauthor) from pg_catalog.pg_class as c join pg_catalog.pg_namespace as n on (n.oid = c.relnamespace) cross join lateral (select pg_catalog.array_position(pg_catalog.current_schemas(true), n.nspname)) as o(n) left join pg_catalog.pg_partitioned_table as p on (p.partrelid = c.oid) left join pg_catalog.pg_inherits as i on (c.oid = i.inhauthor) where c.relname = 'bank_accounts' and o.n is not null group by 1, 2 order by 1 asc limit 1;
+select o.n, p.partstrat, pg_catalog.count(i.inhparent) from pg_catalog.pg_class as c join pg_catalog.pg_namespace as n on (n.oid = c.relnamespace) cross join lateral (select pg_catalog.array_position(pg_catalog.current_schemas(true), n.nspname)) as o(n) left join pg_catalog.pg_partitioned_table as p on (p.partrelid = c.oid) left join pg_catalog.pg_inherits as i on (c.oid = i.inhparent) where c.relname = 'bank_accounts' and o.n is not null group by 1, 2 order by 1 asc limit 1;
 ----
 vacuum bank_branches;
 ----
@@ -624,7 +624,7 @@ SELECT true as sametable, conname,
   conrelid::pg_catalog.regclass AS ontable
 FROM pg_catalog.pg_constraint r
 WHERE r.conrelid = '16392' AND r.contype = 'f'
-     AND conauthorid = 0
+     AND conparentid = 0
 ORDER BY conname;
 ----
 SELECT conname, conrelid::pg_catalog.regclass AS ontable,
@@ -632,7 +632,7 @@ SELECT conname, conrelid::pg_catalog.regclass AS ontable,
   FROM pg_catalog.pg_constraint c
  WHERE confrelid IN (SELECT pg_catalog.pg_partition_ancestors('16392')
                      UNION ALL VALUES ('16392'::pg_catalog.regclass))
-       AND contype = 'f' AND conauthorid = 0
+       AND contype = 'f' AND conparentid = 0
 ORDER BY conname;
 ----
 SELECT pol.polname, pol.polpermissive,
@@ -686,12 +686,12 @@ WHERE p.puballtables AND pg_catalog.pg_relation_is_publishable('16392')
 ORDER BY 1;
 ----
 SELECT t.tgname, pg_catalog.pg_get_triggerdef(t.oid, true), t.tgenabled, t.tgisinternal,
-  CASE WHEN t.tgauthorid != 0 THEN
+  CASE WHEN t.tgparentid != 0 THEN
     (SELECT u.tgrelid::pg_catalog.regclass
      FROM pg_catalog.pg_trigger AS u,
           pg_catalog.pg_partition_ancestors(t.tgrelid) WITH ORDINALITY AS a(relid, depth)
      WHERE u.tgname = t.tgname AND u.tgrelid = a.relid
-           AND u.tgauthorid = 0
+           AND u.tgparentid = 0
      ORDER BY a.depth LIMIT 1)
   END AS author
 FROM pg_catalog.pg_trigger t
@@ -700,13 +700,13 @@ ORDER BY 1;
 ----
 SELECT c.oid::pg_catalog.regclass
 FROM pg_catalog.pg_class c, pg_catalog.pg_inherits i
-WHERE c.oid = i.inhauthor AND i.inhrelid = '16392'
+WHERE c.oid = i.inhparent AND i.inhrelid = '16392'
   AND c.relkind != 'p' AND c.relkind != 'I'
 ORDER BY inhseqno;
 ----
 SELECT c.oid::pg_catalog.regclass, c.relkind, inhdetachpending, pg_catalog.pg_get_expr(c.relpartbound, c.oid)
 FROM pg_catalog.pg_class c, pg_catalog.pg_inherits i
-WHERE c.oid = i.inhrelid AND i.inhauthor = '16392'
+WHERE c.oid = i.inhrelid AND i.inhparent = '16392'
 ORDER BY pg_catalog.pg_get_expr(c.relpartbound, c.oid) = 'DEFAULT', c.oid::pg_catalog.regclass::pg_catalog.text;
 ----
 SELECT d.datname as "Name",

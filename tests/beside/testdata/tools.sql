@@ -21,6 +21,8 @@ ALTER TABLE tool.t SET TABLESPACE pg_default, SET WITHOUT OIDS, ALTER b SET (n_d
 ALTER INDEX tool.t_b_a_idx SET (fillfactor = 50);
 ALTER INDEX tool.t_b_a_idx RESET (fillfactor);
 ALTER INDEX tool.t_b_a_idx SET TABLESPACE pg_default;
+CREATE INDEX t_lower ON tool.t (lower(a));
+ALTER INDEX tool.t_lower ALTER COLUMN 1 SET STATISTICS 50;
 ALTER INDEX tool.none SET (fillfactor = 50);
 ALTER TABLE tool.t_b_a_idx RENAME TO by_b;
 ALTER TABLE tool.none RENAME TO by_b;
@@ -70,6 +72,16 @@ SELECT constraint_name, nulls_distinct FROM information_schema.table_constraints
 SELECT character_set_name, character_repertoire, form_of_use FROM information_schema.character_sets;
 SELECT collation_name, pad_attribute FROM information_schema.collations WHERE collation_name = 'C';
 SELECT count(*) FROM information_schema.foreign_servers;
+CREATE DOMAIN tool.code AS varchar(7);
+CREATE TABLE tool.measured (a tool.code, b text, c char(3), d bit(4), e smallint, f real, g numeric(6,2), h numeric, i date, j time(2), k interval, l interval day to second(1), m int[]);
+SELECT attname, id, mod, information_schema._pg_char_max_length(id, mod), information_schema._pg_char_octet_length(id, mod),
+    information_schema._pg_numeric_precision(id, mod), information_schema._pg_numeric_precision_radix(id, mod), information_schema._pg_numeric_scale(id, mod),
+    information_schema._pg_datetime_precision(id, mod), information_schema._pg_interval_type(id, mod)
+    FROM (SELECT attname, information_schema._pg_truetypid(a.*, t.*) AS id, information_schema._pg_truetypmod(a, t) AS mod
+        FROM pg_attribute a JOIN pg_type t ON t.oid = atttypid WHERE attrelid = 'tool.measured'::regclass AND attnum > 0) c ORDER BY 1;
+SELECT _pg_char_max_length(1043, 14);
+DROP TABLE tool.measured;
+DROP DOMAIN tool.code;
 
 -- The types in a view or a policy are those that it was made with, whatever they are called now, and whoever reads it.
 CREATE TYPE tool.mood AS ENUM ('sad', 'ok');

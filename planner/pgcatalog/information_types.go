@@ -1,0 +1,86 @@
+package pgcatalog
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/pgerror"
+)
+
+// typeMeasures calls set with the lengths and precisions that a type has, by their columns in information_schema.
+func typeMeasures(t datum.Type, set func(column string, v datum.Datum)) {
+	if n, ok := t.MaxLen(); ok {
+		set("character_maximum_length", integer(n))
+		set("character_octet_length", integer(min(4*n, 1<<30)))
+	} else if t.IsBits() && t.Mod >= 0 {
+		set("character_maximum_length", integer(int(t.Mod)))
+	} else if t.IsString() && !t.Is(datum.Name) {
+		set("character_octet_length", integer(1<<30))
+	}
+	switch {
+	case t.IsInteger():
+		set("numeric_precision", integer(8*t.Len()))
+		set("numeric_precision_radix", integer(2))
+		set("numeric_scale", integer(0))
+	case t.IsFloat():
+		set("numeric_precision", integer(map[int16]int{4: 24, 8: 53}[t.Len()]))
+		set("numeric_precision_radix", integer(2))
+	case t.Is(datum.Numeric):
+		set("numeric_precision_radix", integer(10))
+		if precision, scale, ok := t.PrecisionScale(); ok {
+			set("numeric_precision", integer(precision))
+			set("numeric_scale", integer(scale))
+		}
+	case t.Is(datum.Date):
+		set("datetime_precision", integer(0))
+	case t.IsDateTime():
+		digits, ok := t.FractionDigits()
+		if !ok {
+			digits = 6
+		}
+		set("datetime_precision", integer(digits))
+	}
+	if t.Is(datum.Interval) {
+		if _, fields, ok := strings.Cut(t.String(), " "); ok {
+			set("interval_type", text(strings.ToUpper(fields)))
+		}
+	}
+}
+
+// typeMeasure is a function that tells one of these for a type and its modifier, as _pg_char_max_length does.
+func typeMeasure(column string) catalogFunction {
+	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
+		measure := datum.Null
+		typeMeasures(datum.Type{OID: oidOf(a[0]), Mod: int32(a[1].Int())}, func(name string, v datum.Datum) {
+			if name == column {
+				measure = v
+			}
+		})
+		return measure, nil
+	}
+}
+
+// belowDomain is _pg_truetypid or _pg_truetypmod. Of rows of pg_attribute and pg_type, it returns a field of the
+// type where that is a domain, and one of the column otherwise.
+func belowDomain(ofColumn, ofDomain string, result datum.Type) catalogFunction {
+	return func(_ *Source, a []datum.Datum) (datum.Datum, error) {
+		kind, err := field(a[1], "typtype", datum.QuotedChar)
+		if err != nil {
+			return datum.Null, err
+		}
+		if !kind.IsNull() && kind.Text() == "d" {
+			return field(a[1], ofDomain, result)
+		}
+		return field(a[0], ofColumn, result)
+	}
+}
+
+// field finds the field of a row that has a name and a type.
+func field(row datum.Datum, name string, t datum.Type) (datum.Datum, error) {
+	of, fields := row.Record()
+	if i := slices.Index(of.Names, name); i >= 0 && of.Types[i].Is(t) {
+		return fields[i], nil
+	}
+	return datum.Null, pgerror.New(pgerror.UndefinedColumn, "could not identify column %q in record data type", name)
+}
