@@ -41,7 +41,7 @@ const findTimeout = time.Second
 func (s *Session) findDatabase(ctx context.Context) error {
 	known, name := s.backend.deps.Catalog, s.start.Database
 	d := known.Catalog().DatabaseNamed(name)
-	if first := s.backend.cfg.Database; d == nil && name != first && (first != "" || len(known.Catalog().Databases()) > 0) {
+	if first := s.backend.cfg.Database; d == nil && name != first {
 		ctx, cancel := context.WithTimeout(ctx, findTimeout) // it may be new
 		defer cancel()
 		_ = known.Refresh(ctx)

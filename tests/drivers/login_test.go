@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -319,5 +320,32 @@ func TestStatusOfOneDatabase(t *testing.T) {
 			OR EXISTS (SELECT FROM ssmr.groups x WHERE x::text LIKE '%go_apart%')`).Scan(&shown); err != nil || shown != want {
 			t.Errorf("in database %s: %v, %v", conn.Config().Database, shown, err)
 		}
+	}
+}
+
+// TestNewDatabaseAtOtherNodes holds that who names a database right after it was made is in that one at every
+// node, and not in the first one, which goes by all other names.
+func TestNewDatabaseAtOtherNodes(t *testing.T) {
+	if *postgres {
+		t.Skip("about ssmr alone")
+	}
+	nodes := harness.Start(t, 3).Nodes
+	first := harness.Connect(t, nodes[0])
+	must(t, first, "CREATE TABLE of_first ()")
+	for round := range 20 { // each is the only one that was made
+		name := fmt.Sprint("fresh", round)
+		config := first.Config()
+		must(t, first, "CREATE DATABASE "+name)
+		conn, err := pgx.Connect(limited(t), "postgres://"+config.User+"@"+nodes[1+round%2].SQL+"/"+name+"?sslmode=disable")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var inFirst bool
+		if err := conn.QueryRow(limited(t), "SELECT to_regclass('of_first') IS NOT NULL").Scan(&inFirst); err != nil || inFirst {
+			t.Errorf("%s: in the first database: %v, %v", name, inFirst, err)
+		}
+		conn.Close(limited(t))
+		must(t, first, "DROP DATABASE "+name+" WITH (FORCE)")
+		must(t, harness.Connect(t, nodes[1+(round+1)%2]), "SELECT * FROM of_first") // the next node hears of the drop
 	}
 }
