@@ -359,8 +359,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 			return err
 		}
 	}
-	held := append(partsOf(groups), w.tx.guarded(w.evaluation.locks)...)
-	if err := w.tx.finishRead(ctx, w.f, &w.job, held); err != nil {
+	if err := w.tx.finishJob(ctx, &w.job, groups, w.tx.guarded(w.evaluation.locks)); err != nil {
 		return err
 	}
 	for i := range answers {

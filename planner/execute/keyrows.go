@@ -345,7 +345,7 @@ func (r *keyRows) noteReads(ctx context.Context) error {
 			}
 		}
 	}
-	return r.tx.finishRead(ctx, r.f, &r.job, partsOf(r.groups))
+	return r.tx.finishJob(ctx, &r.job, r.groups, nil)
 }
 
 // drop gives up the answers of a round.

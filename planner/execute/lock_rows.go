@@ -58,7 +58,7 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	t.locks.forNext = len(t.locks.order) - since
 	t.failed, t.conflicted = nil, false
 	t.print.Forget(mark)
-	if conflict := t.finishRead(ctx, e.facts, nil, nil); conflict != nil { // of what earlier statements have read
+	if conflict := t.finishRead(ctx, e.facts, nil); conflict != nil { // of what earlier statements have read
 		return conflict
 	}
 	return restarts(err)
@@ -280,7 +280,7 @@ func (e *Execution) toldOfDrafts(ctx context.Context, err error) error {
 			return e.tx.conflict(&command.Conflict{Table: d.table.ID})
 		}
 	}
-	if conflict := e.tx.finishRead(ctx, e.facts, nil, nil); conflict != nil {
+	if conflict := e.tx.finishRead(ctx, e.facts, nil); conflict != nil {
 		return conflict
 	}
 	return err

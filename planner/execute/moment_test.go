@@ -112,8 +112,12 @@ func TestReadsHeldAtOneMoment(t *testing.T) {
 		for seed := range uint64(150) {
 			c := newChanging(t, placement, seed)
 			c.w.SetHook(c.hook(20 << (seed % 6)))
-			if c.transaction(fmt.Sprintf("%s, seed %d", placement, seed)) {
+			if c.transaction(fmt.Sprintf("%s, seed %d", placement, seed), true) {
 				whole++
+			}
+			c.w.SetHook(c.hook(1 + int(seed%4)))
+			for range 4 {
+				c.transaction(fmt.Sprintf("%s, seed %d, by keys", placement, seed), false)
 			}
 		}
 	}
@@ -122,8 +126,8 @@ func TestReadsHeldAtOneMoment(t *testing.T) {
 	}
 }
 
-// transaction reads accounts, one after another or some together. It reports whether it came to its end.
-func (c *changing) transaction(name string) bool {
+// transaction reads accounts, one after another or, with ranges, also some together. It reports whether it came to its end.
+func (c *changing) transaction(name string, ranges bool) bool {
 	tx := c.x.Begin(execute.TransactionOptions{})
 	defer tx.Rollback()
 	since, reads := len(c.states)-1, make(map[int]string)
@@ -131,7 +135,7 @@ func (c *changing) transaction(name string) bool {
 		from := c.rnd.IntN(changingIDs) + 1
 		to := from
 		where := fmt.Sprintf("id = %d", from)
-		if c.rnd.IntN(3) == 0 {
+		if ranges && c.rnd.IntN(3) == 0 {
 			to = min(from+5, changingIDs)
 			where = fmt.Sprintf("id >= %d AND id <= %d", from, to)
 		}
@@ -207,7 +211,7 @@ func TestStatementsAskForWhatHasChanged(t *testing.T) {
 	if n := f.w.Compared() - compared; n > 2 {
 		t.Errorf("%d objects were compared after one was written", n)
 	}
-	f.must(nil, "UPDATE t SET a = a + 1 WHERE id = 7")
+	f.must(nil, "UPDATE t SET a = a + 1 WHERE id IN (7, 161)")
 	f.fails(tx, "SELECT a FROM t WHERE id = 161", pgerror.SerializationFailure)
 }
 
@@ -225,8 +229,61 @@ func TestLockedRowsAreNotCompared(t *testing.T) {
 		t.Errorf("%d questions", n)
 	}
 	f.w.Unlock(f.w.Held()[0].Owner)
-	f.must(nil, "UPDATE t SET a = 7 WHERE id = 1")
+	f.must(nil, "UPDATE t SET a = 7 WHERE id IN (1, 11)")
 	f.fails(tx, "UPDATE t SET a = a + 1 WHERE id = 11", pgerror.SerializationFailure)
+}
+
+// TestUnchangedRowsAskNobodyElse holds that a transaction which has been in all partitions asks only that of a row, where
+// the row is as it was when the others were read. That one of these has changed since then counts at COMMIT.
+func TestUnchangedRowsAskNobodyElse(t *testing.T) {
+	f := newFixture(t)
+	b := &bank{f}
+	f.run("ALTER TABLE t RENAME TO a")
+	tx := f.x.Begin(execute.TransactionOptions{})
+	for id := range 20 {
+		f.must(tx, fmt.Sprintf("SELECT a FROM a WHERE id = %d", id+1))
+	}
+	f.must(nil, "UPDATE a SET a = a + 1 WHERE id = 7")
+	asked, changed := f.count("validate", "snapshot"), f.w.Where(b.id(7))[0]
+	for id := int64(21); id < 60; id++ {
+		if f.w.Where(b.id(id))[0] != changed {
+			f.must(tx, fmt.Sprintf("SELECT a FROM a WHERE id = %d", id))
+			f.must(tx, fmt.Sprintf("UPDATE a SET a = 0 WHERE id = %d", id))
+		}
+	}
+	if n := asked.Load(); n != 0 {
+		t.Errorf("%d questions", n)
+	}
+	f.commitFails(tx, pgerror.SerializationFailure)
+}
+
+// TestAbsentSinceLater holds that a row which a partition does not have, and never had since the transaction's moment, is not
+// taken for absent at that moment: another partition had it then.
+func TestAbsentSinceLater(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		b.run("INSERT INTO a SELECT g, 100 FROM generate_series(10, 30) AS g")
+		home := b.w.Where(b.id(5))[0]
+		beside, apart := int64(10), int64(10)
+		for b.w.Where(b.id(beside))[0] != home {
+			beside++
+		}
+		for b.w.Where(b.id(apart))[0] == home {
+			apart++
+		}
+		b.move(5)
+		tx := b.x.Begin(execute.TransactionOptions{})
+		defer tx.Rollback()
+		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", beside))
+		b.must(tx, fmt.Sprintf("SELECT n FROM a WHERE id = %d", apart))
+		b.run(fmt.Sprintf("DELETE FROM a WHERE id IN (5, %d)", apart))
+		b.giveUp(5)
+		if !b.w.Catalog().Relation("public", "a").Placement.Static { // somebody is about to create it there
+			if _, err := b.w.Assign(context.Background(), []catalog.Assignment{{ID: b.id(5), Partition: home}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		b.fails(tx, "SELECT n FROM a WHERE id = 5", pgerror.SerializationFailure)
+	})
 }
 
 // changeTable gives a table another column.

@@ -168,7 +168,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if r.draft {
 		return nil
 	}
-	return r.tx.finishRead(ctx, r.f, nil, parts)
+	return r.tx.finishRead(ctx, r.f, parts)
 }
 
 // shortScan bounds the objects that are looked at in less time than other goroutines need to begin.
@@ -316,7 +316,7 @@ func (r *scanRows) note(ctx context.Context, s *stream, chunk *command.Chunk) er
 		return err
 	}
 	if r.tx != nil && !r.draft {
-		if err := r.tx.finishRead(ctx, r.f, nil, nil); err != nil {
+		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
 			return err
 		}
 	}
@@ -355,7 +355,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *stream, chunk *command.Chun
 		r.tx.print.Extend(s.noted, readSpans(s.read.Spans, chunk.Upto, s.read.Reverse), chunk.Print)
 	}
 	if r.behind { // other statements have read since the scan began
-		if err := r.tx.finishRead(ctx, r.f, nil, nil); err != nil {
+		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
 			return err
 		}
 	}
@@ -387,7 +387,7 @@ func (r *scanRows) adopt(ctx context.Context) error {
 	if err := r.tx.keep(ctx); err != nil {
 		return err
 	}
-	return r.tx.finishRead(ctx, r.f, nil, parts)
+	return r.tx.finishRead(ctx, r.f, parts)
 }
 
 // readSpans is the part of spans that a read has come through: up to a key that

@@ -373,27 +373,35 @@ func (t *Transaction) learn(redirects []command.Redirect) {
 	}
 }
 
-// finishRead is called when a statement has read: it notes what the directory knew
-// nothing of, and sees to it that everything that was read before is as it was. parts
+// finishRead is called when a statement has read: it sees to it that everything that was read is of one state. parts
 // were read at one instant, and told what has changed, or nothing has changed there until then.
-func (t *Transaction) finishRead(ctx context.Context, f *facts, j *job, parts []object.PartitionID) error {
-	if j != nil {
-		for i := range j.items {
-			if err := look(ctx, i); err != nil {
+func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.PartitionID) error {
+	if err := t.keep(ctx); err != nil || t.opts.ReadCommitted {
+		return err
+	}
+	t.print.Advance()
+	if err := t.validate(ctx, f, parts); err != nil {
+		return err
+	}
+	t.print.Proven()
+	return nil
+}
+
+// finishJob is finishRead of what a job has read in some groups; it notes what the directory knew nothing of. Other partitions are
+// not asked where one has answered, and nothing of its answer is newer than all that was read before. guarded are further parts.
+func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, guarded []object.PartitionID) error {
+	for i := range j.items {
+		if err := look(ctx, i); err != nil {
+			return err
+		}
+		if it := &j.items[i]; it.nowhere {
+			if err := t.noteRead(j.table, it, 0, command.Used{}); err != nil {
 				return err
-			}
-			if it := &j.items[i]; it.nowhere {
-				if err := t.noteRead(j.table, it, 0, command.Used{}); err != nil {
-					return err
-				}
 			}
 		}
 	}
-	if err := t.keep(ctx); err != nil {
-		return err
+	if len(groups) == 1 && t.print.Holds() {
+		return t.keep(ctx)
 	}
-	if t.opts.ReadCommitted {
-		return nil
-	}
-	return t.validate(ctx, f, parts)
+	return t.finishRead(ctx, j.f, append(partsOf(groups), guarded...))
 }

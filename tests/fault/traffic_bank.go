@@ -61,7 +61,7 @@ func (b *bank) tables() []table {
 
 func (b *bank) step(c *client) {
 	if c.rnd.IntN(5) < 2 {
-		_ = b.read(c, c.rnd.IntN(5), &b.reads)
+		_ = b.read(c, c.rnd.IntN(6), &b.reads)
 		return
 	}
 	pair := draw(c.rnd, 2, bankAccounts)
@@ -144,6 +144,7 @@ func (t *bankTransfer) relative(ctx context.Context, o *operation, isolation str
 func (b *bank) read(c *client, way int, into *[]bankRead) error {
 	r := bankRead{balances: make(map[int64]int64), how: [...]string{
 		"a scan", "keys", "a transaction", "a transaction that writes", "a statement of a READ COMMITTED transaction",
+		"a statement for each",
 	}[way]}
 
 	if !c.transactions {
@@ -164,6 +165,17 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 					return err
 				}
 				return collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank")
+			})
+		}
+		if way == 5 {
+			return o.transaction(ctx, "BEGIN", func() error {
+				for _, id := range draw(c.rnd, bankAccounts, bankAccounts) {
+					if err := collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = $1", id); err != nil {
+						return err
+					}
+				}
+				consistent = true
+				return nil
 			})
 		}
 		begin := "BEGIN READ ONLY"

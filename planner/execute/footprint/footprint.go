@@ -80,6 +80,10 @@ type Footprint struct {
 	journal []undo
 	points  []savepoint
 	past    past
+
+	held     bool   // all that was read was so at the moment
+	answered *reads // whose answer is being noted
+	judged   int    // objects of that answer
 }
 
 // writtenTable lists written objects of a table. The first of them are ordered by id: sorted says how many.
@@ -154,6 +158,7 @@ const objectBytes = 200
 // false where that has changed since it was read before. Told was called with the answer that it is of. Of an object that the transaction has written
 // only the place is taken.
 func (f *Footprint) Read(id object.ID, at Place, revision object.Revision, used command.Used) bool {
+	f.judge(id, at, revision)
 	if o := f.objects[id]; o != nil {
 		checked := o.Partition == at.Partition && !o.Doubt && !o.due
 		if at.Version >= o.Version {

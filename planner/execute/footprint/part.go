@@ -16,6 +16,7 @@ import (
 // changed since.
 func (f *Footprint) AddRange(r *Range, whole bool) bool {
 	in, question := f.readsIn(r.Partition), r.question()
+	f.held = false
 	if whole {
 		for _, old := range in.questions[question] {
 			if old.sameQuestion(r) {

@@ -28,6 +28,10 @@ type reads struct {
 	// asking says that a question is under way, and askedRanges what of dueRanges is in it.
 	asking      bool
 	askedRanges []*Range
+	// askedAll says that all is compared by it, and askedSince that it asks for changes.
+	askedAll, askedSince bool
+
+	history history
 }
 
 const (
@@ -95,17 +99,21 @@ func (in *reads) objectDue(o *Object) {
 
 // question is what of it is to be compared, and since when changes are asked for; Told takes the answer. here
 // says that it is compared in the state that is read, and not later: then it does not matter whether it was
-// different in between. Up to most objects are compared by all means.
-func (in *reads) question(here bool, most int) (objects []*Object, ranges []*Range, since command.Since) {
+// different in between. Up to most objects are compared by all means; changes are asked for beside that where they may save asking other partitions.
+func (f *Footprint) question(in *reads, here bool, most int) (objects []*Object, ranges []*Range, since command.Since) {
 	in.asking, in.askedRanges = true, slices.Clone(in.dueRanges)
 	for _, o := range in.due {
 		o.asked = in
 	}
 	few := len(in.ranges) == 0 && len(in.objects) <= most
-	if in.lost || in.since == 0 || few && (here || !slices.ContainsFunc(in.objects, (*Object).fleeting)) {
-		return in.objects, in.ranges, command.Since{}
+	in.askedAll = in.lost || in.since == 0 || few && (here || !slices.ContainsFunc(in.objects, (*Object).fleeting))
+	if in.askedSince = !in.askedAll || in.since != 0 && in.history.known && len(f.parts) > 1; in.askedSince {
+		since = command.Since{Index: in.since, Most: len(in.objects) + moreChanges}
 	}
-	return in.due, in.dueRanges, command.Since{Index: in.since, Most: len(in.objects) + moreChanges}
+	if in.askedAll {
+		return in.objects, in.ranges, since
+	}
+	return in.due, in.dueRanges, since
 }
 
 // fleeting reports whether an object that is found as it was read may have been different in between.
@@ -115,6 +123,12 @@ func (o *Object) fleeting() bool { return o.Revision == 0 || o.checkedFor().Sum 
 // several parts.
 func (f *Footprint) Told(p object.PartitionID, changes *command.Changes) {
 	in := f.readsIn(p)
+	in.history.known = in.history.known && in.asking && in.askedSince
+	in.history.add(changes)
+	f.answered, f.judged = in, 0
+	if in.asking && in.askedAll {
+		changes = &command.Changes{Index: changes.Index}
+	}
 	if in.asking {
 		in.asking, in.since, in.lost = false, changes.Index, changes.All
 	} else {
@@ -194,7 +208,7 @@ func (f *Footprint) RangeView(ctx context.Context, p object.PartitionID, objects
 }
 
 func (f *Footprint) view(ctx context.Context, in *reads, most int) (_ *command.Part, _ command.Since, err error) {
-	objects, ranges, since := in.question(true, most)
+	objects, ranges, since := f.question(in, true, most)
 	b := builder{f: f}
 	for _, r := range ranges {
 		b.add(r)
@@ -235,7 +249,7 @@ func (f *Footprint) Unproven(held []object.PartitionID, doubt bool) (u Unproven)
 			!in.lost && len(in.due)+len(in.dueRanges) == 0 && slices.Contains(held, p):
 			continue
 		}
-		objects, ranges, since := in.question(false, fewReads)
+		objects, ranges, since := f.question(in, false, fewReads)
 		u.Objects, u.Ranges = append(u.Objects, objects...), append(u.Ranges, ranges...)
 		u.Partitions, u.Since = append(u.Partitions, p), append(u.Since, since)
 		if len(ranges) > 0 || slices.ContainsFunc(objects, (*Object).fleeting) {

@@ -1,0 +1,44 @@
+//go:build cluster
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+// TestAbsentRowsAreOfOneState holds that a transaction which has seen a row does not miss another one that was deleted together with
+// it, where the partition that it asks for this one has never had it: its group, or its id, has come there since.
+func TestAbsentRowsAreOfOneState(t *testing.T) {
+	cluster := harness.Start(t, 3, "--groups", "4")
+	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
+	for _, placement := range []string{"hash", "least_loaded"} {
+		for _, rest := range []string{"id = 1", "true"} { // the group stays, or is forgotten
+			exec := func(format string, args ...any) { harness.MustExec(t, admin, fmt.Sprintf(format, args...)) }
+			exec("CREATE TABLE placed (owner int, id int, PRIMARY KEY (owner, id)) WITH (placement = '%s', 'placement.group' = 'owner', 'placement.group_name' = 'owners')", placement)
+			exec("INSERT INTO placed SELECT owner, id FROM generate_series(1, 3) owner, generate_series(1, 2) id")
+			for owner := 1; owner <= 3; owner++ {
+				exec("MOVE GROUP owners WHERE owner = %d TO PARTITION %[1]d", owner)
+			}
+			harness.MustExec(t, reader, "BEGIN")
+			for _, where := range []string{"owner = 1 AND id = 1", "owner = 2 AND id = 1", "owner = 1 AND id = 7"} {
+				harness.MustExec(t, reader, "SELECT FROM placed WHERE "+where)
+			}
+			exec("DELETE FROM placed WHERE owner = 2 AND id = 1 OR owner = 3 AND %s", rest)
+			exec("INSERT INTO placed VALUES (3, 9)")
+			exec("MOVE GROUP owners WHERE owner = 3 TO PARTITION 1")
+			_, err := reader.Exec(context.Background(), "SELECT FROM placed WHERE owner = 3 AND id = 1")
+			if failure := (*pgconn.PgError)(nil); !errors.As(err, &failure) || failure.Code != "40001" {
+				t.Errorf("%s, %s: rows from before and after are seen: %v", placement, rest, err)
+			}
+			harness.MustExec(t, reader, "ROLLBACK")
+			exec("DROP TABLE placed")
+		}
+	}
+}
