@@ -58,6 +58,11 @@ func (d *draft) change(make edit) error {
 			d.own[id] = t
 		}
 	}
+	for id, t := range now.Tables {
+		if next.Tables[id] == nil { // its rows may be read for the table that takes its place
+			d.own[id] = t
+		}
+	}
 	d.steps, d.snapshot = append(d.steps, draftStep{make, last}), next
 	return nil
 }
