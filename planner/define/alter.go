@@ -44,16 +44,8 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	b.NeedOwner(base.OID, catalog.TableClass)
 	a := newAlterer(b, base)
 	p := &plan.Plan{Tag: alterTag(s), Root: a.plan}
-	for _, action := range slices.SortedStableFunc(slices.Values(s.Actions), func(x, y ast.AlterAction) int { return pass(x) - pass(y) }) {
-		if err := b.Interrupted(); err != nil {
-			return nil, err
-		}
-		if err := a.action(action); err != nil {
-			return nil, err
-		}
-		if err := a.keyRows(); err != nil {
-			return nil, err
-		}
+	if err := a.actions(s.Actions); err != nil {
+		return nil, err
 	}
 	if err := a.refersToItself(); err != nil {
 		return nil, err
@@ -65,6 +57,29 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || a.refersToUnbuilt()) ||
 		len(a.plan.Validate) > 0 && len(s.Actions) > 1
 	return p, nil
+}
+
+// actions applies those of a statement, pass by pass. Foreign keys, also those of new columns, wait for the keys that it adds.
+func (a *alterer) actions(list []ast.AlterAction) error {
+	list = slices.SortedStableFunc(slices.Values(list), func(x, y ast.AlterAction) int { return pass(x) - pass(y) })
+	for i, action := range list {
+		if err := a.binder.Interrupted(); err != nil {
+			return err
+		}
+		if err := a.action(action); err != nil {
+			return err
+		}
+		if err := a.keyRows(); err != nil {
+			return err
+		}
+		if i+1 < len(list) && pass(list[i+1]) <= keysPass {
+			continue
+		}
+		if err := a.foreignKeys(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // skipBuilds has new unique indexes and foreign keys be valid at once where all rows have NULL in a new column of theirs. Then the
@@ -109,6 +124,9 @@ func outlastsBuild(action ast.AlterAction) bool {
 	return !ok || x.Constraint.Kind == ast.CheckConstraint || x.Constraint.NotValid || x.Constraint.Index != ""
 }
 
+// keysPass is the pass that adds primary keys and unique constraints.
+const keysPass = 4
+
 // pass orders the actions of a statement as PostgreSQL does, whatever order they are written in: what is
 // dropped makes room for the rest, and a default is read as a value of the column's new type.
 func pass(action ast.AlterAction) int {
@@ -129,7 +147,7 @@ func pass(action ast.AlterAction) int {
 		return 2
 	case *ast.AddConstraint:
 		if x.Constraint.Kind == ast.PrimaryKeyConstraint || x.Constraint.Kind == ast.UniqueConstraint {
-			return 4
+			return keysPass
 		}
 		return 5
 	}

@@ -47,7 +47,7 @@ func (a *alterer) addColumn(x *ast.AddColumn) error {
 		}
 		a.refill(len(t.Columns)-1, value)
 	}
-	return a.relations()
+	return a.uniqueKeys()
 }
 
 // missing computes what objects have in a new column that were written before.

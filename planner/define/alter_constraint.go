@@ -23,7 +23,7 @@ func (a *alterer) addConstraint(x *ast.AddConstraint) error {
 	if err := a.constraints([]ast.Constraint{con}); err != nil {
 		return err
 	}
-	return a.relations()
+	return a.uniqueKeys()
 }
 
 func (a *alterer) dropConstraint(x *ast.DropConstraint) error {

@@ -188,6 +188,14 @@ func cutRune(s string) string {
 
 // relations binds the constraints that wait and are about more than a row.
 func (d *definer) relations() error {
+	if err := d.uniqueKeys(); err != nil {
+		return err
+	}
+	return d.foreignKeys()
+}
+
+// uniqueKeys adds the UNIQUE constraints that wait.
+func (d *definer) uniqueKeys() error {
 	for _, u := range d.uniques {
 		if err := d.binder.Interrupted(); err != nil {
 			return err
@@ -197,7 +205,7 @@ func (d *definer) relations() error {
 		}
 	}
 	d.uniques = nil
-	return d.foreignKeys()
+	return nil
 }
 
 // checks binds the generated columns and CHECKs that wait, and adds them.

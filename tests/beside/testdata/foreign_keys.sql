@@ -132,3 +132,19 @@ UPDATE own_key SET e = a, f = 1;
 DELETE FROM own_key WHERE a = 1;
 SELECT conname, convalidated FROM pg_constraint WHERE conrelid = 'own_key'::regclass ORDER BY 1;
 DROP TABLE own_key;
+
+-- The foreign key of a new column may refer to a key that the statement adds behind it.
+CREATE TABLE later_key (a int, b int);
+INSERT INTO later_key VALUES (1, 1), (2, 1);
+ALTER TABLE later_key ADD d int REFERENCES later_key (b), ADD UNIQUE (b);
+ALTER TABLE later_key ADD d int DEFAULT 3 REFERENCES later_key (a), ADD UNIQUE (a);
+ALTER TABLE later_key ADD d int REFERENCES later_key (a), ADD UNIQUE (a);
+ALTER TABLE later_key ADD e int REFERENCES later_key (f), ADD f int UNIQUE;
+ALTER TABLE later_key ADD g int DEFAULT 2 REFERENCES later_key, ADD FOREIGN KEY (g) REFERENCES later_key (a), ADD PRIMARY KEY (a);
+SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'later_key'::regclass ORDER BY 1;
+INSERT INTO later_key (a, d) VALUES (3, 4);
+INSERT INTO later_key (a, e) VALUES (3, 4);
+INSERT INTO later_key (a, g) VALUES (3, 4);
+INSERT INTO later_key VALUES (3, 3, 1, 4, 4, 3);
+SELECT * FROM later_key ORDER BY a;
+DROP TABLE later_key;
