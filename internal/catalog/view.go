@@ -14,7 +14,7 @@ import (
 // has the rows as objects that the query had when it was filled last.
 type View struct {
 	// Text is the query as it was written, cut at the names of tables, of types of users and of functions of
-	// extensions: behind Text[i] stands Uses[i].
+	// extensions, and at literals of regclass: behind Text[i] stands Uses[i].
 	Text []string  `json:"text"`
 	Uses []NameUse `json:"uses,omitempty"`
 	// Names are the tables that the query reads, as they were called. The first one is the view itself.
@@ -35,13 +35,15 @@ type View struct {
 	Check   CheckOption `json:"check,omitempty"`
 }
 
-// NameUse is a place in a view's query that names a table, a type or a function.
+// NameUse is a place in a view's query that names a table, a type or a function, or is a literal of regclass.
 type NameUse struct {
 	Text string `json:"text"` // as it was written
 	Name int    `json:"name"` // which of View.Names it is
 	// Type is the number of the type that it names, and Function the bare name of the function; zero for a table.
 	Type     object.OID `json:"type,omitempty"`
 	Function string     `json:"function,omitempty"`
+	// Class is the table, view or sequence that a literal of regclass names.
+	Class object.OID `json:"class,omitempty"`
 	// Called is what the rest of the query calls the table by; empty where an alias follows.
 	Called string `json:"called,omitempty"`
 }
@@ -69,7 +71,25 @@ func (u NameUse) inQuery(s *Snapshot, quote func(string) string) string {
 	if d := u.typeIn(s); d != nil {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
+	if name, ok := s.RelationName(u.Class); ok {
+		return QuoteLiteral(quote(s.SchemaName(name.Schema)) + "." + quote(name.Name))
+	}
 	return cmp.Or(u.Function, u.Text)
+}
+
+// QuoteLiteral writes a text as a literal in plain quotes.
+func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// RelationName is the name of the table, view or sequence of a number; false where the database has none.
+func (s *Snapshot) RelationName(id object.OID) (name Name, ok bool) {
+	if t := s.TableByOID(id); t != nil {
+		name = t.FullName()
+	} else if d := s.Definitions[id]; d != nil && d.Sequence != nil {
+		name = d.FullName()
+	} else {
+		return name, false
+	}
+	return name, s.SchemaByID(name.Schema) != nil
 }
 
 // Replace replaces a piece of Query that has no names, and begins at a character (from 1); false where it does not stand there.
@@ -104,6 +124,7 @@ type Namer interface {
 	TableName(*Table) string
 	TypeName(*Definition) string
 	FunctionName(string) string
+	ClassName(object.OID) string // empty where there is no such relation
 }
 
 func (v *View) text(name func(NameUse) string) string {
@@ -127,6 +148,11 @@ func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) s
 			return u.Text
 		case u.Function != "":
 			return names.FunctionName(u.Function)
+		case u.Class != 0:
+			if name := names.ClassName(u.Class); name != "" {
+				return QuoteLiteral(name)
+			}
+			return u.Text
 		}
 		was := &v.Names[u.Name]
 		t := s.TableByOID(was.Table)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -48,13 +47,16 @@ func newRelabelling(ctx context.Context, c Config, t *catalog.Table, enum *catal
 func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
 	b := newRelabelling(ctx, c, t, enum)
 	found := b.relabelling.found
-	if _, err := b.viewQuery(t); err != nil || len(found) == 0 {
+	_, err := b.viewQuery(t)
+	if e := pgerror.As(err); e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName) {
+		e.WithHint("View %q names it, and is searched for the label. Replace or drop the view.", t.Name)
+	}
+	if err != nil || len(found) == 0 {
 		return nil, err
 	}
 	v := *t.View
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(found))) {
-		if !v.Replace(c.Catalog, expr.QuoteIdent, at, quote(found[at][0]), quote(found[at][1])) {
+		if !v.Replace(c.Catalog, expr.QuoteIdent, at, catalog.QuoteLiteral(found[at][0]), catalog.QuoteLiteral(found[at][1])) {
 			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q has in other than plain quotes", t.Name)
 		}
 	}

@@ -268,7 +268,7 @@ func (b *Binder) RowCondition(t *catalog.Table, c *ast.Condition) (*catalog.Cond
 		out.Expr, err = Stored(x)
 		return out, err
 	}
-	n = noting(t)
+	n = noting(t).noteClasses(b.Config.Catalog)
 	if x, err = b.policyExpr(c.Expr, t, n, expr.NewLiterals(b.keptFormat())); err != nil {
 		return nil, Unplaced(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -175,6 +176,19 @@ func (n *naming) noteName(at ast.Node, u catalog.NameUse) {
 	}
 }
 
+// noteClasses has the literals noted that name a table, a view or a sequence as regclass.
+func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
+	n.literal = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
+		if !typ.Is(datum.RegClass) {
+			return
+		}
+		if _, ok := snap.RelationName(object.OID(v.Int())); ok {
+			n.noteName(l, catalog.NameUse{Text: catalog.QuoteLiteral(l.Text), Class: object.OID(v.Int())})
+		}
+	}
+	return n
+}
+
 // noteKeyed notes that the query needs a table to have its primary key.
 func (n *naming) noteKeyed(t *catalog.Table) {
 	for i := 1; n != nil && n.noting && i < len(n.tables); i++ {
@@ -204,6 +218,12 @@ func (n *naming) cut(text string, offset int) (parts []string, uses []catalog.Na
 		at := e.at - 1 - offset
 		if at < done {
 			continue // it was bound twice
+		}
+		if e.use.Class != 0 {
+			if end := at + utf8.RuneCountInString(e.use.Text); end <= len(source) && string(source[at:end]) == e.use.Text { // in plain quotes
+				parts, uses, part, done = append(parts, part+string(source[done:at])), append(uses, e.use), "", end
+			}
+			continue
 		}
 		part += string(source[done:at])
 		end := at + len("TABLE")
@@ -266,7 +286,7 @@ func nameEnd(s []rune, at int, star bool) int {
 // ViewQuery binds the query that makes a relation, and has a view keep it. The columns have the names that
 // are given.
 func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
-	n := noting(t)
+	n := noting(t).noteClasses(b.Config.Catalog)
 	define := b.definition
 	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
 		define = b.described

@@ -122,7 +122,7 @@ type dependencyWalk struct {
 	*binder
 	seen  map[dependentID]bool
 	found []dependent // each behind all that depends on it
-	// users are what needs types and sequences, by the numbers of these; nil until one of them is met.
+	// users are what needs types and sequences, or names tables, by the numbers of these; nil until usersOf is asked.
 	users map[object.OID][]dependent
 }
 
@@ -176,19 +176,25 @@ func (w *dependencyWalk) direct(x dependent) (list []dependent, err error) {
 			list = append(list, w.definitionDependent(d))
 		}
 	case x.table != nil:
-		list = w.readers(x.table, -1)
+		list, err = w.usersOf(x.oid)
+		list = append(w.readers(x.table, -1), list...)
 		for _, d := range snap.Sequences(x.table) {
 			list = append(list, w.definitionDependent(d))
 		}
 	case x.definition != nil:
-		if w.users == nil {
-			w.users, err = w.usersOfDefinitions()
-		}
-		list = w.users[x.oid]
+		list, err = w.usersOf(x.oid)
 	case x.kind == columnPart:
 		list = append(w.readers(x.partOf, -x.place), w.partsReading(x.partOf, -x.place)...)
 	}
 	return list, err
+}
+
+// usersOf is what needs a type or a sequence, or names a table as regclass.
+func (w *dependencyWalk) usersOf(id object.OID) (_ []dependent, err error) {
+	if w.users == nil {
+		w.users, err = w.usersOfDefinitions()
+	}
+	return w.users[id], err
 }
 
 // readers are the views, foreign keys and policies with subqueries that need a column of a table, or any where it is negative.

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -171,9 +172,7 @@ func (u definitionUsers) table(t *catalog.Table) {
 		u.add(u.usedByDefault(c), func() dependent { return u.defaultDependent(t, i) })
 	}
 	if t.View != nil {
-		for _, name := range t.View.Uses {
-			u.add([]use{{oid: name.Type}}, view)
-		}
+		u.add(namedIn(t.View.Uses), view)
 	}
 	for i := range t.Checks {
 		u.add(u.usedIn(t.Checks[i].Expr), func() dependent { return u.checkDependent(t, i) })
@@ -182,11 +181,27 @@ func (u definitionUsers) table(t *catalog.Table) {
 		u.add(u.usedIn(storedInIndex(&t.Indexes[i])...), func() dependent { return u.indexDependent(t, &t.Indexes[i]) })
 	}
 	for i, p := range t.Security.Policies {
-		u.add(u.usedIn(storedConditions(p.Using, p.Check)...), func() dependent { return u.policyDependent(t, i) })
+		uses := u.usedIn(storedConditions(p.Using, p.Check)...)
+		for _, c := range []*catalog.Condition{p.Using, p.Check} {
+			if c != nil {
+				uses = append(uses, namedIn(c.Uses)...)
+			}
+		}
+		u.add(uses, func() dependent { return u.policyDependent(t, i) })
 	}
 }
 
-// use is that of a sequence, of a type, or of its arrays.
+// namedIn are the types that a text of the catalog names, and what it names as regclass.
+func namedIn(names []catalog.NameUse) (list []use) {
+	for _, name := range names {
+		if id := cmp.Or(name.Type, name.Class); id != 0 {
+			list = append(list, use{oid: id})
+		}
+	}
+	return list
+}
+
+// use is that of a sequence, of a table as regclass, of a type, or of its arrays.
 type use struct {
 	oid   object.OID // 0: of none
 	array bool
@@ -219,7 +234,7 @@ func (b *binder) usedByDefault(c *catalog.Column) []use {
 	return b.usedIn(storedDefault(c.Default)...)
 }
 
-// usedIn are the types of which some encoded expressions have values, and the sequences that they name, each once.
+// usedIn are the types of which some encoded expressions have values, and the sequences and tables that they name, each once.
 func (b *binder) usedIn(stored ...[]byte) (list []use) {
 	findNode(stored, func(x expr.Expr) bool {
 		uses := b.ofType(x.Type())

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // views are the views of users of a kind, by pg_class.relkind.
@@ -29,6 +30,9 @@ func (s *Source) viewDefinition(t *catalog.Table) string {
 func (s *Source) TableName(t *catalog.Table) string {
 	return s.qualified(t.Schema, t.Name, s.visible(s.class(uint32(t.OID))))
 }
+
+// ClassName implements catalog.Namer.
+func (s *Source) ClassName(id object.OID) string { return s.className(uint32(id)) }
 
 // TypeName implements catalog.Namer.
 func (s *Source) TypeName(d *catalog.Definition) string {
@@ -125,6 +129,9 @@ func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	for _, u := range t.View.Uses {
 		if u.Type != 0 {
 			list = append(list, dependency{rewriteRelation, rule, typeRelation, uint32(u.Type), 0, "n"})
+		}
+		if u.Class != 0 && u.Class != t.OID {
+			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(u.Class), 0, "n"})
 		}
 	}
 	for _, n := range t.View.Names[1:] {
