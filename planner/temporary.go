@@ -139,11 +139,11 @@ func (s *Session) endTemporary(ctx context.Context) error {
 			delete(s.temporary.onCommit, id)
 			continue
 		}
-		verb := "DELETE FROM"
+		format := "DELETE FROM %s.%s"
 		if s.temporary.onCommit[id] == ast.DropAtCommit {
-			verb = "DROP TABLE"
+			format = "DROP TABLE %s.%s CASCADE"
 		}
-		if err := s.executeInternal(ctx, fmt.Sprintf("%s %s.%s", verb, s.temporary.schema, expr.QuoteIdent(t.Name))); err != nil {
+		if err := s.executeInternal(ctx, fmt.Sprintf(format, s.temporary.schema, expr.QuoteIdent(t.Name))); err != nil {
 			return err
 		}
 	}

@@ -73,3 +73,17 @@ create table lasting (a int);
 alter table staying set schema public;
 alter table lasting set schema pg_temp;
 drop table staying, lasting;
+-- ON COMMIT DROP takes along what depends on the table.
+create temp table lasting (i int, r regclass);
+begin;
+create temp table brief (i int primary key) on commit drop;
+create temp table brief_child (i int references brief) on commit drop;
+create temp view over_brief as select * from brief;
+alter table lasting add foreign key (i) references brief, alter r set default 'brief';
+insert into brief values (1);
+insert into brief_child values (1);
+commit;
+select * from over_brief;
+select * from brief_child;
+insert into lasting values (2) returning *;
+drop table lasting;
