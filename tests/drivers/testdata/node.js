@@ -100,6 +100,18 @@ async function transactions(client, pool) {
   assert.strictEqual(await n(client), 0);
 }
 
+async function migrated(client) {
+  await client.query("BEGIN; ALTER TABLE node_t ADD note varchar(9) NOT NULL DEFAULT 'none'; CREATE INDEX node_note ON node_t (note); COMMIT");
+  const columns = await client.query(`SELECT column_name, data_type, character_maximum_length FROM information_schema.columns
+    WHERE table_name = $1 AND is_nullable = 'NO' ORDER BY ordinal_position`, ['node_t']);
+  assert.deepStrictEqual(columns.rows.map(Object.values), [['id', 'bigint', null], ['note', 'character varying', 9]]);
+  const indexes = await client.query('SELECT indexrelid::regclass AS name, indisunique FROM pg_index WHERE indrelid = $1::regclass ORDER BY 2', ['node_t']);
+  assert.deepStrictEqual(indexes.rows.map(Object.values), [['node_note', false], ['node_t_pkey', true]]);
+  const [field] = (await client.query('SELECT note FROM node_t LIMIT 0')).fields;
+  const found = await client.query('SELECT attname FROM pg_attribute WHERE attrelid = $1 AND attnum = $2', [field.tableID, field.columnID]);
+  assert.deepStrictEqual(found.rows, [{ attname: 'note' }]);
+}
+
 async function notified(client) {
   const heard = new Promise((resolve) => client.once('notification', resolve));
   await client.query('LISTEN node_events');
@@ -121,6 +133,7 @@ async function main() {
   const others = new Pool({ max: 2 });
   await transactions(client, others);
   await others.end();
+  await migrated(client);
   await notified(client);
   if (process.env.PGUSER !== 'postgres') await refused(client);
   await client.query('DROP TABLE node_t');

@@ -24,6 +24,8 @@ async function main() {
   assert.strictEqual(copied, 'ada\n');
   assert.deepStrictEqual((await sql`SELECT name FROM pj_user WHERE id = ${1}`.describe()).types, [23]);
   assert.strictEqual(await new Promise((heard) => sql.listen('pj', heard, () => sql.notify('pj', 'hello'))), 'hello');
+  assert.deepStrictEqual([...await sql`SELECT column_name, udt_name FROM information_schema.columns
+    WHERE table_name = ${'pj_user'} AND column_default IS NOT NULL ORDER BY ordinal_position`.values()], [['id', 'int4'], ['mood', 'pj_mood']]);
   await sql`DROP TABLE pj_user; DROP TYPE pj_mood`.simple();
   await sql.end();
 }

@@ -173,6 +173,19 @@ check(cur.rowcount, 10)
 conn.commit()
 check(seen(), 0)
 other.close()
+
+# A migration, and what the catalog says behind it.
+with conn:
+    cur.execute("ALTER TABLE py ADD note varchar(9) NOT NULL DEFAULT 'none'")
+    cur.execute("CREATE INDEX py_note ON py (note DESC)")
+check(one("SELECT data_type, character_maximum_length, is_nullable, column_default FROM information_schema.columns"
+          " WHERE table_name = %s AND column_name = %s", ("py", "note")), ("character varying", 9, "NO", "'none'::character varying"))
+check(one("SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = %s::regclass AND NOT indisprimary", ("py",)),
+      ("CREATE INDEX py_note ON public.py USING btree (note DESC)",))
+cur.execute("SELECT note FROM py LIMIT 0")
+column = cur.description[0]
+check(one("SELECT attname FROM pg_attribute WHERE attrelid = %s AND attnum = %s", (column.table_oid, column.table_column)), ("note",))
+conn.rollback()
 conn.autocommit = True
 
 cur.execute("DROP TABLE py")

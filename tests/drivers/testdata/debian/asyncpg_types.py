@@ -24,6 +24,9 @@ async def main():
     await conn.set_type_codec("jsonb", encoder=json.dumps, decoder=json.loads, schema="pg_catalog")
     assert await conn.fetchval("SELECT j FROM apg WHERE id = 1") == {"a": 1}
     assert await conn.fetchval("SELECT ARRAY['sad', 'glad']::apg_mood[]") == ["sad", "glad"]
+    got = await conn.fetch("SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = $1::text::regclass AND attname = ANY($2) ORDER BY attnum",
+                           "apg", ["a", "b"])
+    assert [r[0] for r in got] == ["integer[]", "bit(3)"], got
     await conn.close()
 
 

@@ -38,6 +38,15 @@ try {
 $db->rollBack();
 $db->pgsqlCopyFromArray('php_t', ["10\tx\tt\t1\t\\N\t\\N"]);
 same(count($db->pgsqlCopyToArray('php_t')), 3);
+$db->beginTransaction();
+$db->exec("ALTER TABLE php_t ADD note text NOT NULL DEFAULT 'none', ADD UNIQUE (name)");
+$db->commit();
+$columns = $db->prepare('SELECT column_name, data_type FROM information_schema.columns WHERE table_name = ? AND is_nullable = ? ORDER BY ordinal_position');
+$columns->execute(['php_t', 'NO']);
+same($columns->fetchAll(PDO::FETCH_KEY_PAIR), ['id' => 'integer', 'note' => 'text']);
+$keys = $db->prepare('SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = CAST(? AS regclass) ORDER BY contype');
+$keys->execute(['php_t']);
+same($keys->fetchAll(PDO::FETCH_COLUMN), ['PRIMARY KEY (id)', 'UNIQUE (name)']);
 
 $conn = pg_connect($at . ' user=' . getenv('PGUSER'));
 same(pg_fetch_assoc(pg_query_params($conn, 'SELECT $1::int + 1 AS x', [4])), ['x' => '5']);

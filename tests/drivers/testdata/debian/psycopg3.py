@@ -1,4 +1,4 @@
-# psycopg 3: parameters of the server, COPY, pipelines, types of users.
+# psycopg 3: parameters of the server, COPY, pipelines, types of users, what the catalog says.
 import psycopg
 from psycopg.types.enum import EnumInfo
 
@@ -18,4 +18,11 @@ with psycopg.connect() as conn:
         one, two = conn.execute("SELECT 1"), conn.execute("SELECT 2")
         assert (one.fetchone(), two.fetchone()) == ((1,), (2,))
     assert EnumInfo.fetch(conn, "psy_mood").labels == ["sad", "glad"]
+    conn.execute("ALTER TABLE psy_t ADD note varchar(9) CHECK (note <> '')")
+    conn.commit()
+    columns = conn.execute("SELECT attname, format_type(atttypid, atttypmod), attnotnull FROM pg_attribute"
+                           " WHERE attrelid = %s::regclass AND attnum > %s ORDER BY attnum", ("psy_t", 0), binary=True).fetchall()
+    assert columns == [("id", "integer", True), ("mood", "psy_mood", False), ("note", "character varying(9)", False)], columns
+    keys = conn.execute("SELECT constraint_name, column_name FROM information_schema.key_column_usage WHERE table_name = %s", ("psy_t",)).fetchall()
+    assert keys == [("psy_t_pkey", "id")], keys
 print("ok")

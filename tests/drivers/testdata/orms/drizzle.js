@@ -43,6 +43,9 @@ async function main() {
   const found = await db.query.user.findMany({ with: { posts: { with: { user: true } } } });
   assert.deepStrictEqual(found[0].posts.map((p) => [p.title, p.data, p.user.name]).sort(), [['a', { a: 1 }, 'ada'], ['b', null, 'ada']]);
   await db.transaction((t) => t.update(post).set({ title: sql`${post.title} || 'x'` }));
+  const keys = await db.execute(sql`SELECT constraint_type FROM information_schema.table_constraints
+    WHERE table_name = ${'dz_post'} AND constraint_type <> 'CHECK' ORDER BY 1`);
+  assert.deepStrictEqual(keys.rows.map((r) => r.constraint_type), ['FOREIGN KEY', 'PRIMARY KEY']);
   await db.execute(sql`DROP TABLE dz_post, dz_user`);
   await db.execute(sql`DROP SCHEMA drizzle CASCADE`);
   await pool.end();

@@ -44,6 +44,7 @@ async function main() {
   const tree = await Person.query().withRecursive('t', (q) => q.select('id').from('ob_person').where('name', 'ada')
     .unionAll((u) => u.select('p.id').from('ob_person as p').join('t', 't.id', 'p.parentId'))).from('t').select('*');
   assert.strictEqual(tree.length, 2);
+  assert.deepStrictEqual((await Animal.fetchTableMetadata()).columns.sort(), ['id', 'kind', 'name', 'ownerId']);
   await k.schema.dropTable('ob_animal').dropTable('ob_person').raw('DROP TYPE ob_kind');
   await k.destroy();
 }

@@ -29,6 +29,8 @@ async fn run() -> Result<(), Error> {
     assert_eq!(rows[0].columns()[4].type_().kind(), &Kind::Enum(vec!["sad".into(), "ok".into()]));
     assert_eq!(t.query_portal(&portal, 2).await?.len(), 1);
     t.commit().await?;
+    let key = client.query_one("SELECT column_name::text FROM information_schema.key_column_usage WHERE table_name = $1", &[&"tk_user"]).await?;
+    assert_eq!(key.get::<_, &str>(0), "id");
     client.batch_execute("DROP TABLE tk_user; DROP TYPE tk_mood").await
 }
 
