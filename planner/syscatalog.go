@@ -166,6 +166,9 @@ func (s *Session) listSettings() []pgcatalog.Setting {
 		}
 		if _, set := s.given(known.Key); set {
 			x.Source = "session"
+			if known.OfServer() {
+				x.Source = "configuration file"
+			}
 		}
 		list[i] = x
 	}

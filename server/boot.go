@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"path/filepath"
 	"slices"
@@ -243,16 +245,28 @@ func (n *Node) startPlanner(context.Context) error {
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
 		Version: Version(), Database: n.cfg.Database, Turns: n.turns, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
-		Settings: map[string]string{
-			"work_mem":                      fmt.Sprintf("%dkB", n.cfg.Limits.SortBytes>>10),
-			"default_transaction_isolation": n.cfg.Isolation,
-			"max_connections":               strconv.Itoa(n.cfg.Limits.Connections),
-		},
+		Settings: n.settings(),
 	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: peers{n}})
 	if err == nil {
 		n.serveSessions()
 	}
 	return err
+}
+
+// settings are the run-time parameters that follow from the node's configuration.
+func (n *Node) settings() map[string]string {
+	host, _, _ := net.SplitHostPort(n.cfg.Listen)
+	_, port, _ := net.SplitHostPort(n.Addr().String())
+	return map[string]string{
+		"work_mem":                       fmt.Sprintf("%dkB", n.cfg.Limits.SortBytes>>10),
+		"default_transaction_isolation":  n.cfg.Isolation,
+		"max_connections":                strconv.Itoa(n.cfg.Limits.Connections),
+		"superuser_reserved_connections": strconv.Itoa(reservedConnections),
+		"shared_buffers":                 fmt.Sprintf("%dkB", min(n.cfg.Storage.CacheBytes>>10, math.MaxInt32)),
+		"listen_addresses":               cmp.Or(host, "*"),
+		"port":                           cmp.Or(port, "0"),
+		"ssl":                            strconv.FormatBool(n.certs != nil),
+	}
 }
 
 // serveClients lets the clients in whom listen has sent away.

@@ -73,6 +73,27 @@ func (a *zoneAbbreviation) find() Zone {
 	return Zone{Location: databaseZone(a.zone), abbreviation: name}
 }
 
+// Abbreviation is what the abbreviation of a time zone stands for at a time.
+type Abbreviation struct {
+	Name     string
+	Offset   time.Duration // east of UTC
+	Daylight bool          // it is one of daylight saving time
+}
+
+// Abbreviations are all that FindZone knows, by name.
+func Abbreviations(now time.Time) []Abbreviation {
+	list := make([]Abbreviation, len(zoneAbbreviations))
+	for i := range zoneAbbreviations {
+		a := &zoneAbbreviations[i]
+		zone := a.find()
+		at, meant := now.In(zone.Location), now.In(zone.at(Micros(now)))
+		_, offset := meant.Zone()
+		_, own := at.Zone()
+		list[i] = Abbreviation{strings.ToUpper(a.name), time.Duration(offset) * time.Second, a.daylight || offset == own && at.IsDST()}
+	}
+	return list
+}
+
 // Local converts a timestamptz to the timestamp in the zone, as LocalMicros does.
 func (z Zone) Local(utc int64) int64 { return LocalMicros(utc, z.at(utc)) }
 

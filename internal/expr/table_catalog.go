@@ -117,6 +117,8 @@ func catalogFunctions() []fun {
 		{3843, "pg_column_is_updatable", "regclass,int2,bool", "bool", "sh", catalogFunction("pg_column_is_updatable")},
 		{2034, "pg_conf_load_time", "", "timestamptz", "sh", catalogFunction("pg_conf_load_time")},
 		{2093, "pg_conversion_is_visible", "oid", "bool", "sh", catalogFunction("pg_conversion_is_visible")},
+		{3800, "pg_current_logfile", "", "text", "vh", catalogFunction("pg_current_logfile")},
+		{3801, "pg_current_logfile", "text", "text", "vh", catalogFunction("pg_current_logfile")},
 		{2168, "pg_database_size", "name", "int8", "vh", catalogFunction("pg_database_size")},
 		{2324, "pg_database_size", "oid", "int8", "vh", catalogFunction("pg_database_size")},
 		{3537, "pg_describe_object", "oid,oid,int4", "text", "sh", catalogFunction("pg_describe_object")},

@@ -130,8 +130,6 @@ func textFunctions() []fun {
 		{3162, "pg_collation_for", "any", "text", "sn", nil},
 		{2121, "pg_column_compression", "any", "text", "s", nil},
 		{1269, "pg_column_size", "any", "int4", "s", nil},
-		{3800, "pg_current_logfile", "", "text", "vn", nil},
-		{3801, "pg_current_logfile", "text", "text", "vn", nil},
 		{6249, "pg_database_collation_actual_version", "oid", "text", "v", nil},
 		{3780, "pg_drop_replication_slot", "name", "void", "v", nil},
 		{6173, "pg_get_statisticsobjdef_expressions", "oid", "_text", "s", nil},

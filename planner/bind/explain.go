@@ -50,7 +50,7 @@ func explainOptions(x *plan.Explain, list []ast.Option) error {
 			case "yaml":
 				x.Format = plan.YAMLFormat
 			case "xml":
-				return pgerror.NotSupported("EXPLAIN in format XML").At(o.Position())
+				x.Format = plan.XMLFormat
 			default:
 				return pgerror.New(pgerror.InvalidParameterValue, "unrecognized value for EXPLAIN option \"format\": \"%s\"", text).At(o.Position())
 			}

@@ -48,6 +48,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_collation_is_visible":            isBuiltin("pg_collation"),
 	"pg_column_is_updatable":             isTable,
 	"pg_conversion_is_visible":           always(datum.Null),
+	"pg_current_logfile":                 always(datum.Null), // the log goes to stderr
 	"pg_describe_object":                 describeObject,
 	"pg_encoding_to_char":                encodingName,
 	"pg_function_is_visible":             functionVisible,

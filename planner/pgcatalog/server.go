@@ -299,6 +299,21 @@ func pgTimezoneNames(r *rows) {
 	}
 }
 
+// pgTimezoneAbbrevs is pg_timezone_abbrevs.
+func pgTimezoneAbbrevs(r *rows) {
+	if r.Now == nil {
+		return
+	}
+	for _, a := range datum.Abbreviations(r.Now()) {
+		r.set("abbrev", text(a.Name))
+		r.set("utc_offset", datum.NewInterval(datum.IntervalValue{Micros: a.Offset.Microseconds()}))
+		r.set("is_dst", datum.NewBool(a.Daylight))
+		if !r.pass() {
+			return
+		}
+	}
+}
+
 // pgStatProgressCreateIndex is pg_stat_progress_create_index.
 func pgStatProgressCreateIndex(r *rows) {
 	for _, s := range r.sessions() {

@@ -98,7 +98,7 @@ func statTables(r *rows) {
 		r.set("relid", integer(c.oid))
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("relname", text(c.name))
-		if c.table != nil && r.Size != nil && strings.HasPrefix(r.relation.Name, "pg_stat_") {
+		if _, counts := r.relation.index["n_live_tup"]; counts && c.table != nil && r.Size != nil {
 			objects, _, err := r.Size(c.table.ID)
 			if err != nil {
 				r.err = err
@@ -117,6 +117,7 @@ func statTables(r *rows) {
 // the system's (pg_stat_sys_tables).
 func (r *rows) shows(c *class) bool {
 	_, kind, _ := strings.Cut(strings.TrimPrefix(r.relation.Name, "pg_stat"), "_")
+	kind = strings.TrimPrefix(kind, "xact_")
 	return !strings.HasPrefix(kind, "user_") && !strings.HasPrefix(kind, "sys_") || (c.table == nil) == strings.HasPrefix(kind, "sys_")
 }
 

@@ -16,6 +16,7 @@ const (
 	TextFormat Format = iota
 	JSONFormat
 	YAMLFormat
+	XMLFormat
 )
 
 // Text returns the plan as EXPLAIN shows it: lines, or one text in formats for programs. facts may be nil:
@@ -41,8 +42,14 @@ func (e *Explain) TextWithin(facts *Facts, take func(bytes int) error) ([]string
 		}
 		return t.lines, m.err
 	}
+	query := append(fields{{name: "Plan", value: e.object(top, facts, "")}}, summary...)
+	if e.Format == XMLFormat {
+		w := &xmlWriter{structWriter{meter: m}}
+		w.document(query)
+		return []string{w.text.String()}, m.err
+	}
 	w := &structWriter{yaml: e.Format == YAMLFormat, meter: m}
-	w.list([]any{append(fields{{name: "Plan", value: e.object(top, facts, "")}}, summary...)}, 0)
+	w.list([]any{query}, 0)
 	return []string{strings.TrimPrefix(w.text.String(), "\n")}, m.err
 }
 

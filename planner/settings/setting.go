@@ -150,7 +150,11 @@ const (
 var isolations = []string{"serializable", "repeatable read", "read committed", "read uncommitted"}
 
 func index(list []Setting) map[string]*Setting {
-	index := make(map[string]*Setting, len(list)+len(accepted))
+	index := make(map[string]*Setting, len(list)+len(accepted)+len(ofServer))
+	for _, s := range ofServer {
+		s.context = serverContext
+		list = append(list, s)
+	}
 	for i := range accepted {
 		s := accepted[i]
 		s.About = "Accepted, and without effect."
@@ -240,6 +244,9 @@ func (s *Setting) Describe() pgcatalog.Setting {
 	}
 	return x
 }
+
+// OfServer reports whether only the node's configuration sets it.
+func (s *Setting) OfServer() bool { return s.context == serverContext }
 
 // ForRoles reports whether only ALTER ROLE sets it.
 func (s *Setting) ForRoles() bool { return s.context == roleContext }

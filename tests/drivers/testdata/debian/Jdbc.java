@@ -4,6 +4,8 @@ import java.math.BigDecimal;
 import java.sql.*;
 import java.time.OffsetDateTime;
 import java.util.*;
+import javax.xml.parsers.DocumentBuilderFactory;
+import javax.xml.xpath.XPathFactory;
 import org.postgresql.PGConnection;
 
 public class Jdbc {
@@ -84,6 +86,12 @@ public class Jdbc {
             }
             same(m.getProcedures(null, "jdbc", "%").next(), false);
             same(m.getSQLKeywords().isEmpty(), false);
+            var explained = s.executeQuery("EXPLAIN (FORMAT XML, ANALYZE, VERBOSE) SELECT name FROM author WHERE name < 'b&' ORDER BY 1 LIMIT 1");
+            explained.next();
+            var plan = DocumentBuilderFactory.newInstance().newDocumentBuilder().parse(explained.getSQLXML(1).getBinaryStream());
+            var path = XPathFactory.newInstance().newXPath();
+            same(path.evaluate("/explain/Query/Plan/Actual-Rows", plan), "1");
+            same(path.evaluate("//Plans/Plan[Relation-Name = 'author']/Parent-Relationship", plan), "Outer");
             s.execute("DROP SCHEMA jdbc CASCADE");
             c.commit();
         }
