@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/dialect"
@@ -105,6 +106,13 @@ func (s *Session) executes(query string) {
 	a.about.InTransaction = s.functions.TransactionTime
 }
 
+// enters tells others which transaction's locks are the session's.
+func (s *Session) enters(transaction object.TransactionID) {
+	s.activity.mu.Lock()
+	defer s.activity.mu.Unlock()
+	s.activity.about.Transaction = transaction
+}
+
 // builds tells others what the session is building; nil: nothing.
 func (s *Session) builds(b *pgcatalog.Building) {
 	s.activity.mu.Lock()
@@ -114,6 +122,7 @@ func (s *Session) builds(b *pgcatalog.Building) {
 
 // rests says that the session waits for its client.
 func (s *Session) rests() {
+	s.contention = contention{}
 	state := "idle"
 	switch s.Status() {
 	case session.Active:
@@ -150,12 +159,41 @@ func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error)
 	return b.deps.Peers.Activity(ctx)
 }
 
-// listLocks is what pg_locks tells.
+// listLocks is what pg_locks tells of advisory locks.
 func (s *Session) listLocks() ([]advisory.Entry, error) {
 	if s.backend.deps.Locks == nil {
 		return nil, nil
 	}
 	return s.backend.deps.Locks.List(s.ctx)
+}
+
+// contention is what the cluster has said of the locks of tables and rows, for one statement.
+type contention struct {
+	at int64 // when the statement began
+	pgcatalog.Contention
+}
+
+// listContention is what pg_locks tells of tables and rows. The cluster is asked once for a statement.
+func (s *Session) listContention() (pgcatalog.Contention, error) {
+	if s.contention.PIDs != nil && s.contention.at == s.functions.StatementTime {
+		return s.contention.Contention, nil
+	}
+	c, err := s.backend.deps.Executor.Contention(s.ctx)
+	if err != nil {
+		return c, err
+	}
+	sessions, err := s.listActivity()
+	if err != nil {
+		return c, err
+	}
+	c.PIDs = make(map[object.TransactionID]int32)
+	for _, a := range sessions {
+		if !a.Transaction.IsZero() {
+			c.PIDs[a.Transaction] = a.PID
+		}
+	}
+	s.contention = contention{s.functions.StatementTime, c}
+	return c, nil
 }
 
 // signal is pg_cancel_backend and pg_terminate_backend.

@@ -61,6 +61,7 @@ type Session struct {
 	sequences    map[object.OID]int64
 	lastSequence object.OID // that has given a value last
 	sizes        tableSizes
+	contention   contention
 	activity     *activity
 	temporary    temporary
 	advisory     advisoryLocks

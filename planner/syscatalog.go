@@ -29,7 +29,7 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 		Session: pgcatalog.Session{
 			Actor: s.now.path.of, User: s.now.acting.name, Path: s.now.path.schemas, Database: s.start.Database, FirstDatabase: s.backend.cfg.Database,
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
-			Deparse: s.deparse, Placements: s.shownPlacements,
+			Contention: s.listContention, Deparse: s.deparse, Placements: s.shownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage,
 		},
 	}

@@ -79,6 +79,7 @@ func (s *Session) join() *execute.Transaction {
 			Memory: s.start.Memory, Actor: s.actor,
 		})
 		s.nameTransaction()
+		s.enters(s.tx.work.ID())
 	}
 	return s.tx.work
 }

@@ -50,6 +50,14 @@ func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Si
 	return x.deps.Status.TableSizes(ctx)
 }
 
+// Contention tells which tables and rows transactions have locked, and whom they wait for.
+func (x *Executor) Contention(ctx context.Context) (pgcatalog.Contention, error) {
+	if x.deps.Status == nil {
+		return pgcatalog.Contention{}, nil
+	}
+	return status.Contention(ctx, x.deps.Status)
+}
+
 // virtual makes the rows of a table in schema ssmr.
 func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum.Datum, error) {
 	if t.Kind == plan.StatementsTable && e.settings.Catalog != nil {

@@ -1,11 +1,9 @@
 package pgcatalog
 
 import (
-	"cmp"
 	"net/netip"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/advisory"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -223,6 +221,8 @@ type Activity struct {
 	Query         string // that is executed, or was last
 	QueryBegan    int64
 	InTransaction int64 // since when; zero: it is in none
+	// Transaction is the one that it is in, or was last, as locks name it.
+	Transaction object.TransactionID
 	// Building is the index or the constraint that the session is building; nil: none.
 	Building *Building
 }
@@ -379,58 +379,4 @@ func pgStatActivity(r *rows) {
 			return
 		}
 	}
-}
-
-// pgLocks is pg_locks: the advisory locks. ssmr.locks tells of those of rows.
-func pgLocks(r *rows) {
-	if r.Locks == nil {
-		return
-	}
-	locks, err := r.Locks()
-	if err != nil {
-		r.err = err
-		return
-	}
-	for _, l := range locks {
-		r.set("locktype", text("advisory"))
-		r.set("database", integer(cmp.Or(l.Lock.Key.Database, catalog.Database)))
-		r.set("classid", integer(l.Lock.Key.Class))
-		r.set("objid", integer(l.Lock.Key.Object))
-		r.set("objsubid", integer(1))
-		if l.Lock.Key.Pair {
-			r.set("objsubid", integer(2))
-		}
-		r.set("virtualtransaction", text(l.Session.ID.String()))
-		r.set("pid", integer(l.Session.PID))
-		r.set("mode", text("ExclusiveLock"))
-		if l.Lock.Mode == advisory.Shared {
-			r.set("mode", text("ShareLock"))
-		}
-		r.set("granted", datum.NewBool(l.Granted))
-		r.set("fastpath", no)
-		if !r.pass() {
-			return
-		}
-	}
-}
-
-// blockingPIDs is pg_blocking_pids: who holds the locks of pg_locks that a session waits for.
-func blockingPIDs(s *Source, a []datum.Datum) (_ datum.Datum, err error) {
-	var locks []advisory.Entry
-	if s.Locks != nil {
-		locks, err = s.Locks()
-	}
-	var pids []datum.Datum
-	for _, wanted := range locks {
-		if wanted.Granted || int64(wanted.Session.PID) != a[0].Int() {
-			continue
-		}
-		for _, held := range locks {
-			shared := held.Lock.Mode == advisory.Shared && wanted.Lock.Mode == advisory.Shared
-			if held.Granted && held.Lock.Key == wanted.Lock.Key && held.Session.ID != wanted.Session.ID && !shared {
-				pids = append(pids, integer(held.Session.PID))
-			}
-		}
-	}
-	return datum.NewArray(datum.Int4, pids), err
 }

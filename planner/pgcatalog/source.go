@@ -49,6 +49,8 @@ type Session struct {
 	// Sessions are those of all nodes, for pg_stat_activity, and Locks the advisory ones, for pg_locks.
 	Sessions func() ([]Activity, error)
 	Locks    func() ([]advisory.Entry, error)
+	// Contention tells of the locks of tables and rows; nil: nobody does.
+	Contention func() (Contention, error)
 	// Deparse writes the query of a view as PostgreSQL does for people, if it can; nil: nobody can.
 	Deparse func(view *catalog.Table) (query string, ok bool)
 	// Placements are those that the session is shown; nil: ChosenPlacements.

@@ -2,6 +2,7 @@ package drivers
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -129,4 +130,51 @@ func TestDatabasesAreApart(t *testing.T) {
 		WHERE objid = 79 AND datname = current_database()`).Scan(&here); err != nil || here != 1 {
 		t.Errorf("pg_locks has %d of the database: %v", here, err)
 	}
+}
+
+// TestWhoWaitsForWhom holds that pg_locks and pg_blocking_pids tell of waits for rows and for tables.
+func TestWhoWaitsForWhom(t *testing.T) {
+	holder, waiter, watcher := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeExec)
+	must(t, watcher, "CREATE TABLE waited (id int PRIMARY KEY, n int)")
+	must(t, watcher, "INSERT INTO waited VALUES (1, 0), (2, 0)")
+	const locks = `SELECT coalesce(string_agg(concat_ws(' ', locktype, mode, granted), ', '), '') FROM pg_locks
+		WHERE relation = 'waited'::regclass AND pid = $1 AND granted = $2`
+	hasLocks := func(conn *pgx.Conn, granted bool, want string) {
+		t.Helper()
+		var got string
+		if err := watcher.QueryRow(limited(t), locks, conn.PgConn().PID(), granted).Scan(&got); err != nil || got != want {
+			t.Errorf("locks %q, want %q: %v", got, want, err)
+		}
+	}
+	for _, c := range []struct{ holds, held, wants, wanted string }{
+		{"UPDATE waited SET n = 1", "relation RowExclusiveLock t", "SELECT n FROM waited WHERE id = 1 FOR SHARE", "tuple RowShareLock f"},
+		{"LOCK waited IN SHARE MODE", "relation ShareLock t", "LOCK waited IN EXCLUSIVE MODE", "relation ExclusiveLock f"},
+		{"SELECT n FROM waited", "relation AccessShareLock t", "ALTER TABLE waited DROP n", "relation AccessExclusiveLock f"},
+	} {
+		must(t, holder, "BEGIN")
+		must(t, holder, c.holds)
+		must(t, waiter, "BEGIN")
+		done, ctx := make(chan error, 1), limited(t)
+		go func() {
+			_, err := waiter.Exec(ctx, c.wants)
+			done <- err
+		}()
+		for blocked := false; !blocked; {
+			err := watcher.QueryRow(ctx, "SELECT pg_blocking_pids($1) = ARRAY[$2::int]", waiter.PgConn().PID(), holder.PgConn().PID()).Scan(&blocked)
+			if err != nil {
+				t.Fatalf("%s: %v", c.wants, err)
+			}
+		}
+		hasLocks(holder, true, c.held)
+		if !*postgres || !strings.HasPrefix(c.wanted, "tuple") { // PostgreSQL waits for the holder's transaction
+			hasLocks(waiter, false, c.wanted)
+		}
+		must(t, holder, "ROLLBACK")
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		hasLocks(waiter, false, "")
+		must(t, waiter, "ROLLBACK")
+	}
+	must(t, watcher, "DROP TABLE waited")
 }

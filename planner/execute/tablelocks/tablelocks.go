@@ -141,14 +141,14 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 		for _, t := range c.Tables {
 			claimed[t] = true
 			if by.Node == node {
-				list = append(list, status.Lock{Table: t, Mode: "ACCESS EXCLUSIVE", Transaction: by})
+				list = append(list, status.Lock{Table: t, Mode: status.AccessExclusive, Transaction: by})
 			}
 		}
 	}
 	for by, used := range u.users {
 		for t := range used {
 			if claimed[t] {
-				list = append(list, status.Lock{Table: t, Mode: "ACCESS SHARE", Transaction: by, Granted: true})
+				list = append(list, status.Lock{Table: t, Mode: status.AccessShare, Transaction: by, Granted: true})
 			}
 		}
 	}

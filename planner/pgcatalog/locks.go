@@ -1,0 +1,140 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// TableLock is a lock that a transaction has on a table, or waits for.
+type TableLock struct {
+	Table object.TableID
+	// Row says that it is one of a row in that table.
+	Row         bool
+	Mode        string // in PostgreSQL's words
+	Transaction object.TransactionID
+	Granted     bool
+}
+
+// Contention is what transactions have locked, and whom they wait for.
+type Contention struct {
+	Locks    []TableLock
+	WaitsFor map[object.TransactionID][]object.TransactionID
+	// PIDs are the sessions that transactions are of. A statement that is a transaction by itself is not there.
+	PIDs map[object.TransactionID]int32
+}
+
+// locks are those of all nodes, as far as anybody tells.
+func (s *Source) locks() (entries []advisory.Entry, c Contention, err error) {
+	if s.Locks != nil {
+		entries, err = s.Locks()
+	}
+	if s.Contention != nil && err == nil {
+		c, err = s.Contention()
+	}
+	return entries, c, err
+}
+
+// pgLocks is pg_locks. It does not tell which rows are locked; ssmr.locks does.
+func pgLocks(r *rows) {
+	entries, c, err := r.locks()
+	if r.err = err; err != nil {
+		return
+	}
+	for _, l := range entries {
+		if !r.advisoryLock(l) {
+			return
+		}
+	}
+	for _, l := range c.Locks {
+		if t := r.Tables[l.Table]; t != nil && !r.tableLock(t, l, c.PIDs[l.Transaction]) {
+			return
+		}
+	}
+}
+
+func (r *rows) advisoryLock(l advisory.Entry) bool {
+	r.set("locktype", text("advisory"))
+	r.set("database", integer(cmp.Or(l.Lock.Key.Database, catalog.Database)))
+	r.set("classid", integer(l.Lock.Key.Class))
+	r.set("objid", integer(l.Lock.Key.Object))
+	r.set("objsubid", integer(1))
+	if l.Lock.Key.Pair {
+		r.set("objsubid", integer(2))
+	}
+	r.set("virtualtransaction", text(l.Session.ID.String()))
+	r.set("pid", integer(l.Session.PID))
+	r.set("mode", text("ExclusiveLock"))
+	if l.Lock.Mode == advisory.Shared {
+		r.set("mode", text("ShareLock"))
+	}
+	r.set("granted", datum.NewBool(l.Granted))
+	r.set("fastpath", no)
+	return r.pass()
+}
+
+// tableLock passes a lock, unless its table is of another database.
+func (r *rows) tableLock(t *catalog.Table, l TableLock, pid int32) bool {
+	if r.class(uint32(t.OID)) == nil {
+		return true
+	}
+	r.set("locktype", text("relation"))
+	if l.Row {
+		r.set("locktype", text("tuple"))
+	}
+	r.set("database", integer(r.DatabaseOID()))
+	r.set("relation", integer(t.OID))
+	if !l.Transaction.IsZero() {
+		r.set("virtualtransaction", text(l.Transaction.String()))
+	}
+	if pid != 0 {
+		r.set("pid", integer(pid))
+	}
+	r.set("mode", text(l.Mode))
+	r.set("granted", datum.NewBool(l.Granted))
+	r.set("fastpath", no)
+	return r.pass()
+}
+
+// blockingPIDs is pg_blocking_pids: whom a session waits for.
+func blockingPIDs(s *Source, a []datum.Datum) (datum.Datum, error) {
+	entries, c, err := s.locks()
+	pid := int32(a[0].Int())
+	pids := advisoryBlockers(entries, pid)
+	for waiter, others := range c.WaitsFor {
+		if of, known := c.PIDs[waiter]; !known || of != pid {
+			continue
+		}
+		for _, other := range others {
+			if of, known := c.PIDs[other]; known {
+				pids = append(pids, of)
+			}
+		}
+	}
+	slices.Sort(pids)
+	var list []datum.Datum
+	for _, pid := range slices.Compact(pids) {
+		list = append(list, integer(pid))
+	}
+	return datum.NewArray(datum.Int4, list), err
+}
+
+// advisoryBlockers are the sessions that hold the advisory lock that one waits for.
+func advisoryBlockers(entries []advisory.Entry, pid int32) (pids []int32) {
+	for _, wanted := range entries {
+		if wanted.Granted || int32(wanted.Session.PID) != pid {
+			continue
+		}
+		for _, held := range entries {
+			shared := held.Lock.Mode == advisory.Shared && wanted.Lock.Mode == advisory.Shared
+			if held.Granted && held.Lock.Key == wanted.Lock.Key && held.Session.ID != wanted.Session.ID && !shared {
+				pids = append(pids, int32(held.Session.PID))
+			}
+		}
+	}
+	return pids
+}
