@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -15,10 +16,15 @@ type grant struct {
 	grantable        bool
 }
 
+// enabled reports whether the session has the privileges of a role.
+func (r *rows) enabled(role object.RoleID) bool {
+	return r.Actor == nil || r.Actor.Superuser || r.Actor.Has(role)
+}
+
 // grantsOf are the privileges of a list that are among some rights and that the session's role may know of.
 func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.RoleID) (list []grant) {
 	for _, it := range acl {
-		if r.Actor != nil && !r.Actor.Superuser && it.Grantee != privilege.Public && !r.Actor.Has(it.Grantee) && !r.Actor.Has(it.Grantor) {
+		if it.Grantee != privilege.Public && !r.enabled(it.Grantee) && !r.enabled(it.Grantor) {
 			continue
 		}
 		for _, right := range (it.Rights & among).Each() {
@@ -29,13 +35,20 @@ func (r *rows) grantsOf(acl privilege.List, among privilege.Set, owner object.Ro
 }
 
 // passGrant sets who has given what to whom, and passes the row.
-func (r *rows) passGrant(g grant) bool {
+func (r *rows) passGrant(g grant) bool { return r.passGrantAs(g, g.right.String()) }
+
+// passGrantAs is passGrant where the standard has another name for the privilege. The views that are named
+// role_... leave out what other roles have given to PUBLIC.
+func (r *rows) passGrantAs(g grant, name string) bool {
+	if strings.HasPrefix(r.relation.Name, "role_") && !r.enabled(g.grantor) && (g.grantee == privilege.Public || !r.enabled(g.grantee)) {
+		return !r.ended
+	}
 	r.set("grantor", text(r.roleName(g.grantor)))
 	r.set("grantee", text("PUBLIC"))
 	if g.grantee != privilege.Public {
 		r.set("grantee", text(r.roleName(g.grantee)))
 	}
-	r.set("privilege_type", text(g.right.String()))
+	r.set("privilege_type", text(name))
 	r.set("is_grantable", yesOrNo(g.grantable))
 	return r.pass()
 }
@@ -79,30 +92,67 @@ func columnGrants(r *rows) {
 	}
 }
 
-// usageGrants is information_schema.usage_privileges and role_usage_grants, of sequences.
+// usableByAll are the privileges on what every role may use: types and functions.
+func (r *rows) usableByAll(owner object.RoleID) []grant {
+	return r.grantsOf(privilege.List{
+		{Grantee: privilege.Public, Grantor: owner, Rights: privilege.Usage}, {Grantee: owner, Grantor: owner, Rights: privilege.Usage},
+	}, privilege.Usage, owner)
+}
+
+// usageGrants is information_schema.usage_privileges and role_usage_grants.
 func usageGrants(r *rows) {
-	for _, c := range r.known(sequenceKind) {
-		for _, g := range r.grantsOf(r.entryOf(c).Privileges(), privilege.Usage, r.ownerOf(c)) {
-			r.ofClass("object", c)
-			r.set("object_type", text("SEQUENCE"))
+	pass := func(kind string, schema object.OID, name string, grants ...grant) bool {
+		for _, g := range grants {
+			r.inSchema("object", r.SchemaName(schema), name)
+			r.set("object_type", text(kind))
 			if !r.passGrant(g) {
+				return false
+			}
+		}
+		return true
+	}
+	for _, row := range builtins("pg_collation").rows {
+		if !pass("COLLATION", catalog.CatalogSchema, row[1].Text(), grant{catalog.BootstrapRole, privilege.Public, privilege.Usage, false}) {
+			return
+		}
+	}
+	for _, d := range r.domains() {
+		if !pass("DOMAIN", d.Schema, d.Name, r.usableByAll(r.Entry(d.OID, d.Class).Owner)...) {
+			return
+		}
+	}
+	for _, c := range r.known(sequenceKind) {
+		if !pass("SEQUENCE", c.schema, c.name, r.grantsOf(r.entryOf(c).Privileges(), privilege.Usage, r.ownerOf(c))...) {
+			return
+		}
+	}
+}
+
+// typeGrants is information_schema.udt_privileges and role_udt_grants: they are about the types of tables' rows.
+func typeGrants(r *rows) {
+	for _, c := range r.classesOf("") {
+		if c.table == nil || c.kind == indexKind {
+			continue
+		}
+		for _, g := range r.usableByAll(r.ownerOf(c)) {
+			r.ofClass("udt", c)
+			if !r.passGrantAs(g, "TYPE USAGE") {
 				return
 			}
 		}
 	}
 }
 
-// infoRoutinePrivileges is information_schema.routine_privileges: all may call all functions.
-func infoRoutinePrivileges(r *rows) {
+// routineGrants is information_schema.routine_privileges and role_routine_grants.
+func routineGrants(r *rows) {
+	grants := r.usableByAll(catalog.BootstrapRole)
 	for _, f := range functions() {
-		r.routine(&f)
-		r.inSchema("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
-		r.set("grantor", text(r.roleName(catalog.BootstrapRole)))
-		r.set("grantee", text("PUBLIC"))
-		r.set("privilege_type", text("EXECUTE"))
-		r.set("is_grantable", yesOrNo(false))
-		if !r.pass() {
-			return
+		for _, g := range grants {
+			r.routine(&f)
+			r.inSchema("routine", r.SchemaName(catalog.CatalogSchema), f.Name)
+			if !r.passGrantAs(g, "EXECUTE") {
+				return
+			}
 		}
 	}
 }
