@@ -34,7 +34,7 @@ var absent = []struct{ what, types, functions string }{
 	{"pgcrypto's encryption", "", `
 		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
-	{"pg_trgm's similarity of words", "", "strict_word_similarity word_similarity"},
+	{wordSimilarity, "", "strict_word_similarity word_similarity"},
 	{"a threshold of similarity that can be set", "", "set_limit show_limit"},
 	{"addresses of objects", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
 	{"files of PostgreSQL's kind", "", `
@@ -55,6 +55,11 @@ var absent = []struct{ what, types, functions string }{
 		pg_logical_slot_get_binary_changes pg_logical_slot_get_changes pg_logical_slot_peek_binary_changes
 		pg_logical_slot_peek_changes pg_replication_slot_advance`},
 }
+
+const wordSimilarity = "pg_trgm's similarity of words"
+
+// wordOperators are those of wordSimilarity.
+var wordOperators = []string{"<%", "%>", "<<%", "%>>", "<<->", "<->>", "<<<->", "<->>>"}
 
 // absentNames says for names of absent types, and functions, what they are for.
 var absentNames = sync.OnceValues(func() (types, functions map[string]string) {

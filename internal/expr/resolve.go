@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -132,6 +133,9 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 	if n > 1 {
 		return c, pgerror.New(pgerror.AmbiguousFunction, "operator is not unique: %s", text).
 			WithHint("Could not choose a best candidate operator. You might need to add explicit type casts.")
+	}
+	if slices.Contains(wordOperators, op) {
+		return c, refuseAbsent("operator", op, wordSimilarity)
 	}
 	hint := "No operator matches the given name and argument types. You might need to add explicit type casts."
 	if len(args) == 1 {
