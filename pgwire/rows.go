@@ -20,7 +20,10 @@ func (r *rows) Columns(cols []session.Column) error {
 	r.cols = cols
 	r.format = r.c.session.Format()
 	if r.describe {
-		r.c.w.rowDescription(cols, nil)
+		if len(cols) > 0 && cols[0].Binary { // all are, or none
+			r.formats = []int16{1}
+		}
+		r.c.w.rowDescription(cols, r.formats)
 	}
 	return r.c.w.err
 }

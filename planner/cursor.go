@@ -3,6 +3,7 @@ package planner
 import (
 	"context"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -16,8 +17,6 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 	switch {
 	case d.Scroll && d.NoScroll:
 		return pgerror.New(pgerror.InvalidCursorDefinition, "cannot specify both SCROLL and NO SCROLL")
-	case d.Binary:
-		return pgerror.NotSupported("DECLARE BINARY CURSOR").At(d.Position())
 	case len(d.Query.Locking) > 0 && (d.Hold || d.Scroll):
 		return errCursorLocks(d)
 	case s.tx.block == untilSync && !d.Hold:
@@ -45,6 +44,12 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 		p.scroll = &scroll{p: p}
 	}
 	p.about.Columns, p.about.Formats = st.about.Columns, nil
+	if p.binary = d.Binary; p.binary {
+		p.about.Columns = slices.Clone(p.about.Columns)
+		for i := range p.about.Columns {
+			p.about.Columns[i].Binary = true
+		}
+	}
 	p.run = running{s: s, st: st, columns: st.about.Columns}
 	err = p.run.start(ctx)
 	if err == nil {

@@ -23,7 +23,7 @@
 // of Bind. A portal holds the running query: rows are pulled from it, so one that is
 // not asked goes no further, and it shows the state that its transaction saw when it
 // began. It ends with its transaction, or with the savepoint that it was made behind.
-// Cursors go forward only; WITH HOLD, SCROLL and BINARY are refused. The number of
+// A cursor goes back only with SCROLL, for which it keeps its rows. The number of
 // statements and portals is bounded (Config), and what they take is the session's memory.
 //
 // # Transactions

@@ -26,6 +26,7 @@ type portal struct {
 	serial   uint64 // tells it from earlier ones of its name
 	level    int    // savepoints that there were when it was made
 	noScroll bool   // a cursor that was declared so
+	binary   bool   // the same
 	over     bool   // it has ended its transaction, and itself with it
 
 	scroll    *scroll // nil: the cursor cannot go back

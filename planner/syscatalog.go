@@ -65,7 +65,7 @@ func (s *Session) deparse(view *catalog.Table) (string, bool) {
 func (s *Session) listCursors() (list []pgcatalog.Cursor) {
 	for _, name := range slices.Sorted(maps.Keys(s.portals)) {
 		if p := s.portals[name]; name != "" && p.run.st != nil {
-			list = append(list, pgcatalog.Cursor{Name: name, Text: p.run.st.source(), Holdable: p.hold, CanGoBack: p.scroll != nil, Since: p.since})
+			list = append(list, pgcatalog.Cursor{Name: name, Text: p.run.st.source(), Holdable: p.hold, Binary: p.binary, CanGoBack: p.scroll != nil, Since: p.since})
 		}
 	}
 	return list

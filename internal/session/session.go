@@ -103,6 +103,8 @@ type Column struct {
 	// where they are computed.
 	Table     uint32
 	Attribute uint16
+	// Binary has a simple query send the values in binary: they are those of a BINARY cursor.
+	Binary bool
 }
 
 // Statement describes a prepared statement.

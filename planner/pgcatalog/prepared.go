@@ -6,9 +6,9 @@ import (
 
 // Cursor is a cursor of the session. Times are those of datum.NewTimestampTZ.
 type Cursor struct {
-	Name, Text          string
-	Holdable, CanGoBack bool
-	Since               int64
+	Name, Text                  string
+	Holdable, Binary, CanGoBack bool
+	Since                       int64
 }
 
 // Prepared is a prepared statement of the session.
@@ -28,7 +28,7 @@ func pgCursors(r *rows) {
 		r.set("name", text(c.Name))
 		r.set("statement", text(c.Text))
 		r.set("is_holdable", datum.NewBool(c.Holdable))
-		r.set("is_binary", no)
+		r.set("is_binary", datum.NewBool(c.Binary))
 		r.set("is_scrollable", datum.NewBool(c.CanGoBack))
 		r.set("creation_time", datum.NewTimestampTZ(c.Since))
 		if !r.pass() {

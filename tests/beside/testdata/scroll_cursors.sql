@@ -69,3 +69,13 @@ FETCH 1 FROM g;
 DECLARE l CURSOR WITH HOLD FOR SELECT id FROM scrolled FOR UPDATE;
 DECLARE e CURSOR WITH HOLD FOR SELECT 1 / (id - 4) FROM scrolled ORDER BY id;
 FETCH 1 FROM e;
+-- A simple query fetches from a BINARY cursor in binary.
+BEGIN;
+DECLARE plain BINARY CURSOR FOR SELECT g, g::text AS t, g / 2.0::float8 AS f, NULL::date AS d FROM generate_series(1, 3) g;
+DECLARE back BINARY SCROLL CURSOR WITH HOLD FOR SELECT g::int8 FROM generate_series(1, 3) g;
+SELECT name, is_binary FROM pg_cursors WHERE name IN ('plain', 'back') ORDER BY 1;
+FETCH 2 FROM plain; SELECT 1;
+FETCH LAST FROM back;
+COMMIT;
+FETCH PRIOR FROM back;
+CLOSE back;
