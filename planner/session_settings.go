@@ -186,7 +186,10 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 		return key, "", nil
 	}
 	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
-		value, err = s.readSetting(known, value)
+		written := value
+		if value, err = s.readSetting(known, value); known.HasUnit() { // it is shown as it was written
+			value = written
+		}
 	}
 	return key, value, err
 }

@@ -109,6 +109,8 @@ type Check struct {
 	Expr []byte `json:"expr"`
 	// NotValid says that rows which were there before it may break it.
 	NotValid bool `json:"notValid,omitempty"`
+	// NoInherit is kept to be shown: no table inherits from another.
+	NoInherit bool `json:"noInherit,omitempty"`
 }
 
 // Placement names the policy that chooses where new objects of the table live.

@@ -14,6 +14,8 @@ type AlterDatabase struct {
 	Name   Ident
 	Owner  RoleName
 	Rename *Ident
+	// Unchanged says that it gives options the values that all databases have (CONNECTION LIMIT -1).
+	Unchanged bool
 }
 
 // DropDatabase is DROP DATABASE [IF EXISTS] <name> [[WITH] (FORCE)].

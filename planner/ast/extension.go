@@ -8,6 +8,13 @@ type CreateExtension struct {
 	Schema      *Ident
 }
 
+// UpdateExtension is ALTER EXTENSION <name> UPDATE [TO <version>].
+type UpdateExtension struct {
+	Pos
+	Name    Ident
+	Version *string
+}
+
 // DropExtension is DROP EXTENSION.
 type DropExtension struct {
 	Pos
@@ -17,4 +24,5 @@ type DropExtension struct {
 }
 
 func (*CreateExtension) statement() {}
+func (*UpdateExtension) statement() {}
 func (*DropExtension) statement()   {}

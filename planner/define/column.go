@@ -192,7 +192,7 @@ func plainConstraint(con *ast.Constraint) error {
 	case con.NotValid && con.Kind != ast.CheckConstraint && con.Kind != ast.ForeignKeyConstraint:
 		what = map[ast.ConstraintKind]string{ast.UniqueConstraint: "UNIQUE", ast.PrimaryKeyConstraint: "PRIMARY KEY"}[con.Kind]
 		return pgerror.New(pgerror.FeatureNotSupported, "%s constraints cannot be marked NOT VALID", what).At(con.Position())
-	case con.NoInherit:
+	case con.NoInherit && con.Kind != ast.CheckConstraint:
 		what = "NO INHERIT"
 	default:
 		return nil

@@ -94,10 +94,11 @@ func (b *binder) commented(s *ast.Comment, c *catalog.Comment) (object.OID, cata
 		return a.table.OID, catalog.TableClass, nil
 	}
 	t, err := b.Named(name)
+	whole := s.Part.Name == ""
 	switch {
 	case err != nil:
 		return 0, 0, err
-	case s.On == "sequence" && t.Sequence == nil, s.On == "table" && t.Sequence != nil:
+	case whole && (s.On == "sequence") != (t.Sequence != nil), whole && t.Virtual == nil && t.Sequence == nil && s.On != t.Table.Kind():
 		return 0, 0, pgerror.New(pgerror.WrongObjectType, "%q is not a %s", name.Name, s.On)
 	case t.Sequence != nil:
 		return t.Sequence.OID, catalog.SequenceClass, nil

@@ -249,7 +249,9 @@ func (d *definer) check(con *ast.Constraint) error {
 	if err != nil {
 		return bind.At(err, con.Expr)
 	}
-	t.Checks = append(t.Checks, catalog.Check{Name: name, Text: strings.TrimSpace(con.Text), Expr: encoded, NotValid: con.NotValid && t.ID != 0})
+	t.Checks = append(t.Checks, catalog.Check{
+		Name: name, Text: strings.TrimSpace(con.Text), Expr: encoded, NotValid: con.NotValid && t.ID != 0, NoInherit: con.NoInherit,
+	})
 	if d.fresh == nil {
 		d.fresh = map[string]bool{}
 	}

@@ -38,13 +38,16 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}, nil
 }
 
-// alterDatabase binds ALTER DATABASE ... OWNER TO and RENAME TO.
+// alterDatabase binds ALTER DATABASE ... OWNER TO, RENAME TO, and its options.
 func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 	oid, err := b.databaseNamed(s.Name.Name)
 	if err != nil {
 		return nil, err
 	}
 	b.NeedOwner(oid, catalog.DatabaseClass)
+	if s.Unchanged {
+		return &plan.Plan{Tag: "ALTER DATABASE", Root: &plan.ChangeDefinitions{}}, nil
+	}
 	if s.Rename != nil {
 		return b.renameDatabase(s.Name.Name, s.Rename.Name)
 	}

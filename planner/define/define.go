@@ -62,6 +62,8 @@ func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan,
 		return b.dropOwned(s)
 	case *ast.CreateExtension:
 		return b.createExtension(s)
+	case *ast.UpdateExtension:
+		return b.updateExtension(s)
 	case *ast.DropExtension:
 		return b.dropExtension(s)
 	case *ast.CreateEnum:

@@ -1,6 +1,7 @@
 package define
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -38,6 +39,22 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
 	return p, nil
+}
+
+// updateExtension binds ALTER EXTENSION ... UPDATE. Each extension has one version, so there is nothing to do.
+func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
+	name, all := s.Name.Name, catalog.Extensions()
+	d, i := b.Config.Catalog.Extension(name), slices.IndexFunc(all, func(x catalog.Extension) bool { return x.Name == name })
+	if d == nil || i < 0 {
+		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name)
+	}
+	b.NeedOwner(d.OID, d.Class)
+	version := all[i].Version
+	if s.Version != nil && *s.Version != version {
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "extension %q has no update path from version %q to version %q", name, version, *s.Version)
+	}
+	notice := plan.Notice{Code: "00000", Message: fmt.Sprintf("version %q of extension %q is already installed", version, name)}
+	return &plan.Plan{Tag: "ALTER EXTENSION", Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 }
 
 // ofExtension reports whether a type is that of an extension, whose name it has.

@@ -74,6 +74,8 @@ func (p *parser) alter() (ast.Statement, error) {
 		return p.alterDatabase()
 	case next.word("schema"):
 		return p.alterSchema()
+	case next.word("extension"):
+		return p.alterExtension()
 	case next.word("partition"):
 		return p.alterPartition()
 	case next.word("sequence"):

@@ -25,7 +25,7 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 			c.Owner = &owner
 			continue
 		}
-		if err := p.databaseOption(); err != nil {
+		if err := p.databaseOption("CREATE"); err != nil {
 			return nil, err
 		}
 	}
@@ -40,8 +40,15 @@ var databaseOptions = map[string][]string{
 	"tablespace": {"pg_default", "default"}, "connection limit": {"-1"}, "allow_connections": {"true", "default"}, "is_template": {"false", "default"},
 }
 
+// atAlterableOption reports whether an option comes that ALTER DATABASE has, too.
+func (p *parser) atAlterableOption() bool {
+	t := p.tok()
+	name := strings.ToLower(p.src[t.start:t.end])
+	return name == "connection" || name == "allow_connections" || name == "is_template"
+}
+
 // databaseOption reads an option that changes nothing, or refuses it.
-func (p *parser) databaseOption() error {
+func (p *parser) databaseOption(verb string) error {
 	t := p.advance()
 	name := strings.ToLower(p.src[t.start:t.end])
 	if name == "connection" && p.word("limit") {
@@ -67,7 +74,7 @@ func (p *parser) databaseOption() error {
 	if values == nil {
 		return nil
 	}
-	return p.unsupported(at(t), "CREATE DATABASE with %s %s", name, value)
+	return p.unsupported(at(t), "%s DATABASE with %s %s", verb, name, value)
 }
 
 // dropDatabase reads DROP DATABASE.

@@ -19,11 +19,7 @@ func (p *parser) createExtension() (ast.Statement, error) {
 		case p.word("schema"):
 			err = readInto(&c.Schema, p.colID)
 		case p.word("version"):
-			if p.tok().kind == kindString {
-				_, err = p.stringLiteral()
-			} else {
-				_, err = p.colID()
-			}
+			_, err = p.extensionVersion()
 		case !p.word("cascade"):
 			return c, nil
 		}
@@ -40,4 +36,30 @@ func (p *parser) dropExtension() (ast.Statement, error) {
 	var err error
 	d.IfExists, d.Names, d.Cascade, err = dropped(p, p.colID)
 	return d, err
+}
+
+// alterExtension reads ALTER EXTENSION.
+func (p *parser) alterExtension() (ast.Statement, error) {
+	u := &ast.UpdateExtension{Pos: p.pos()}
+	p.i += 2
+	var err error
+	if u.Name, err = p.colID(); err != nil {
+		return nil, err
+	}
+	if !p.word("update") {
+		return p.otherAlter(u.Pos, "EXTENSION")
+	}
+	if p.word("to") {
+		err = readInto(&u.Version, p.extensionVersion)
+	}
+	return u, err
+}
+
+// extensionVersion reads a text or a name.
+func (p *parser) extensionVersion() (string, error) {
+	if p.tok().kind == kindString {
+		return p.stringLiteral()
+	}
+	name, err := p.colID()
+	return name.Name, err
 }

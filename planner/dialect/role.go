@@ -101,7 +101,15 @@ func (p *parser) alterDatabase() (ast.Statement, error) {
 		return &ast.AlterDatabase{Pos: a.Pos, Name: name, Rename: &to}, err
 	}
 	p.word("with")
-	return p.otherAlter(a.Pos, "DATABASE")
+	if !p.atAlterableOption() {
+		return p.otherAlter(a.Pos, "DATABASE")
+	}
+	for p.atAlterableOption() {
+		if err := p.databaseOption("ALTER"); err != nil {
+			return nil, err
+		}
+	}
+	return &ast.AlterDatabase{Pos: a.Pos, Name: name, Unchanged: true}, nil
 }
 
 // dropRole reads DROP ROLE, USER or GROUP.

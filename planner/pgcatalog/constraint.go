@@ -104,6 +104,7 @@ func pgConstraint(r *rows) {
 			r.constraint(t, firstCheck+part(i), check.Name, "c", columnsIn(check.Expr))
 			r.set("conbin", text(nodeTree(check.Expr, "")))
 			r.set("convalidated", datum.NewBool(!check.NotValid))
+			r.set("connoinherit", datum.NewBool(check.NoInherit))
 			if !r.pass() {
 				return
 			}

@@ -256,6 +256,9 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	for i := range t.Checks {
 		if oid == partOID(t, firstCheck+part(i)) {
 			d := "CHECK (" + s.definitionOf(t.Checks[i].Expr, pretty(a, 1)) + ")"
+			if t.Checks[i].NoInherit {
+				d += " NO INHERIT"
+			}
 			if t.Checks[i].NotValid {
 				d += " NOT VALID"
 			}

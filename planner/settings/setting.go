@@ -245,6 +245,9 @@ func (s *Setting) Describe() pgcatalog.Setting {
 	return x
 }
 
+// HasUnit reports whether its values are amounts of time or memory.
+func (s *Setting) HasUnit() bool { return s.unit != "" }
+
 // OfServer reports whether only the node's configuration sets it.
 func (s *Setting) OfServer() bool { return s.context == serverContext }
 

@@ -116,7 +116,7 @@ func TestPsqlRefusals(t *testing.T) {
 	for input, want := range map[string]string{
 		"COPY x TO '/tmp/file';":                                                  "COPY TO a file is not supported",
 		"CREATE TYPE d AS RANGE (subtype = int);":                                 "CREATE TYPE AS RANGE is not supported",
-		"ALTER DATABASE x CONNECTION LIMIT 5;":                                    "ALTER DATABASE ... CONNECTION LIMIT is not supported",
+		"ALTER DATABASE x CONNECTION LIMIT 5;":                                    "ALTER DATABASE with connection limit 5 is not supported",
 		"COMMENT ON EXTENSION plpgsql IS NULL;":                                   `changing the comment on extension "plpgsql" is not supported`,
 		`CREATE EXTENSION IF NOT EXISTS citext \; COMMENT ON TYPE citext IS '';`:  "COMMENT ON TYPE citext",
 		`CREATE EXTENSION IF NOT EXISTS citext \; ALTER TYPE citext RENAME TO x;`: "ALTER TYPE citext",

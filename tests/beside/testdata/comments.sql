@@ -55,3 +55,17 @@ DROP SEQUENCE notes;
 -- Older dumps begin with this.
 COMMENT ON EXTENSION plpgsql IS 'PL/pgSQL procedural language';
 SELECT obj_description(oid, 'pg_extension') FROM pg_extension WHERE extname = 'plpgsql';
+-- The kind of a relation counts.
+CREATE TABLE kind_t (id serial PRIMARY KEY);
+CREATE VIEW kind_v AS SELECT id FROM kind_t;
+CREATE MATERIALIZED VIEW kind_m AS SELECT id FROM kind_t;
+COMMENT ON VIEW kind_t IS 'x';
+COMMENT ON VIEW kind_m IS 'x';
+COMMENT ON VIEW kind_t_id_seq IS 'x';
+COMMENT ON TABLE kind_v IS 'x';
+COMMENT ON TABLE kind_m IS 'x';
+COMMENT ON MATERIALIZED VIEW kind_v IS 'x';
+COMMENT ON MATERIALIZED VIEW kind_m IS 'x';
+COMMENT ON VIEW kind_v IS 'x';
+COMMENT ON COLUMN kind_v.id IS 'x';
+DROP TABLE kind_t CASCADE;

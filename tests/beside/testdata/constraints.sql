@@ -183,3 +183,12 @@ ALTER TABLE aged DROP CONSTRAINT zz, DROP CONSTRAINT aa, DROP CONSTRAINT aged_m_
 ALTER TABLE aged ADD CONSTRAINT a0 UNIQUE (z);
 INSERT INTO aged VALUES (1, 3, 1, 1);
 DROP TABLE aged;
+-- NO INHERIT is kept, though nothing inherits.
+CREATE TABLE heirless (id int PRIMARY KEY, n int CHECK (n > 0) NO INHERIT, CHECK (id > 0) NO INHERIT);
+ALTER TABLE heirless ADD CONSTRAINT few CHECK (n < 9) NO INHERIT NOT VALID;
+ALTER TABLE heirless ADD UNIQUE (n) NO INHERIT;
+ALTER TABLE heirless ALTER n TYPE bigint;
+ALTER TABLE heirless RENAME n TO m;
+INSERT INTO heirless VALUES (1, 0);
+SELECT conname, connoinherit, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'heirless'::regclass ORDER BY 1;
+DROP TABLE heirless;

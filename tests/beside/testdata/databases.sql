@@ -37,3 +37,15 @@ COMMENT ON DATABASE described IS 'seen from others';
 SELECT shobj_description(d.oid, 'pg_database'), description FROM pg_database d JOIN pg_shdescription ON objoid = d.oid WHERE datname = 'described';
 DROP DATABASE described;
 SELECT count(*) FROM pg_shdescription WHERE description = 'seen from others';
+-- Options with the values that all databases have, and settings as they were written.
+CREATE DATABASE usual TEMPLATE template1 CONNECTION LIMIT -1;
+ALTER DATABASE usual CONNECTION LIMIT -1;
+ALTER DATABASE usual WITH ALLOW_CONNECTIONS true IS_TEMPLATE = false CONNECTION LIMIT = -1;
+ALTER DATABASE usual CONNECTION LIMIT -1 nothing;
+ALTER DATABASE nowhere CONNECTION LIMIT -1;
+ALTER DATABASE usual SET lock_timeout = 5000;
+ALTER DATABASE usual SET statement_timeout = '1min';
+ALTER DATABASE usual SET work_mem = '16MB';
+ALTER DATABASE usual SET work_mem = '16 apples';
+SELECT datconnlimit, setconfig FROM pg_database d JOIN pg_db_role_setting ON setdatabase = d.oid WHERE datname = 'usual';
+DROP DATABASE usual;
