@@ -359,7 +359,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 			return err
 		}
 	}
-	if err := w.tx.finishJob(ctx, &w.job, groups, w.tx.guarded(w.evaluation.locks)); err != nil {
+	if err := w.tx.finishJob(ctx, &w.job, groups, w.evaluation.locks); err != nil {
 		return err
 	}
 	for i := range answers {

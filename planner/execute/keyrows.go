@@ -345,7 +345,7 @@ func (r *keyRows) noteReads(ctx context.Context) error {
 			}
 		}
 	}
-	return r.tx.finishJob(ctx, &r.job, r.groups, nil)
+	return r.tx.finishJob(ctx, &r.job, r.groups, command.LockGrant{})
 }
 
 // drop gives up the answers of a round.

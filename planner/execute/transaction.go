@@ -388,8 +388,8 @@ func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.P
 }
 
 // finishJob is finishRead of what a job has read in some groups; it notes what the directory knew nothing of. Other partitions are
-// not asked where one has answered, and nothing of its answer is newer than all that was read before. guarded are further parts.
-func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, guarded []object.PartitionID) error {
+// not asked where one has answered, and nothing of its answer is newer than all that was read before. For standing see guarded.
+func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, standing command.LockGrant) error {
 	for i := range j.items {
 		if err := look(ctx, i); err != nil {
 			return err
@@ -403,5 +403,5 @@ func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, gua
 	if len(groups) == 1 && t.print.Holds() {
 		return t.keep(ctx)
 	}
-	return t.finishRead(ctx, j.f, append(partsOf(groups), guarded...))
+	return t.finishRead(ctx, j.f, append(partsOf(groups), t.guarded(standing)...))
 }
