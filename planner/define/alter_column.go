@@ -117,13 +117,12 @@ func (a *alterer) cascadeTo(list []dependent, cascade bool, what string) error {
 func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 	t, name := a.table, a.binder.columnDependent(a.table, i).name
 	generated, err1 := a.dropGeneratedFrom(i)
-	views, err2 := a.dropViewsReading(i)
-	policies, err3 := a.dropPoliciesReading(i)
-	defaults, err4 := a.dropDefaultsDrawing(i, cascade)
-	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+	readers, err2 := a.dropReaders(i)
+	defaults, err3 := a.dropDefaultsDrawing(i, cascade)
+	if err := cmp.Or(err1, err2, err3); err != nil {
 		return nil, err
 	}
-	list = slices.Concat(defaults, generated, views, policies)
+	list = slices.Concat(defaults, generated, readers)
 	for n := range list {
 		list[n].on = cmp.Or(list[n].on, name)
 	}
@@ -144,6 +143,26 @@ func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 	t.Columns[i] = catalog.Column{Name: fmt.Sprintf("........pg.dropped.%d........", i+1), Type: old.Type, Dropped: true, Hidden: old.Hidden, Missing: old.Missing}
 	a.changed, a.replace = true, true
 	return list, nil
+}
+
+// dropReaders drops the views and the policies, of any table, that need a column, directly or not. It lists those that have not
+// gone with another column already.
+func (a *alterer) dropReaders(column int) ([]dependent, error) {
+	if column >= len(a.base.Columns) { // the statement has added it
+		return nil, nil
+	}
+	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
+	var views, policies []dependent
+	for _, x := range all {
+		switch {
+		case x.table != nil && !slices.Contains(a.plan.Drop.Tables, refOf(x.table)):
+			a.binder.Use(x.table)
+			a.plan.Drop.Tables, views = append(a.plan.Drop.Tables, refOf(x.table)), append(views, x)
+		case x.kind == policyPart && takePolicy(a.changing(x.partOf), x.partOf.Security.Policies[x.place].Name):
+			policies = append(policies, x)
+		}
+	}
+	return append(views, policies...), err
 }
 
 func (a *alterer) renameColumn(x *ast.RenameColumn) error {

@@ -194,23 +194,6 @@ func (a *alterer) conditions(fn func(p *catalog.RowPolicy, c **catalog.Condition
 	return nil
 }
 
-// dropPoliciesReading drops the policies, of any table, that use a column or a view that goes with it, and lists them.
-func (a *alterer) dropPoliciesReading(column int) (list []dependent, err error) {
-	if column >= len(a.base.Columns) { // the statement has added it
-		return nil, nil
-	}
-	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
-	for _, x := range all {
-		if x.kind != policyPart {
-			continue
-		}
-		if name := x.partOf.Security.Policies[x.place].Name; takePolicy(a.changing(x.partOf), name) { // or it went with another column
-			list = append(list, x)
-		}
-	}
-	return list, err
-}
-
 // takePolicy takes a policy from a table, and reports whether it had one of that name.
 func takePolicy(t *catalog.Table, name string) bool {
 	before := len(t.Security.Policies)

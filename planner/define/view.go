@@ -343,20 +343,6 @@ func (b *binder) readersOf(t *catalog.Table, column int) ([]dependent, error) {
 	return slices.DeleteFunc(list, func(x dependent) bool { return x.table == nil }), err
 }
 
-// dropViewsReading drops the views that read a column, and lists them.
-func (a *alterer) dropViewsReading(column int) ([]dependent, error) {
-	if column >= len(a.base.Columns) { // the statement has added it
-		return nil, nil
-	}
-	list, err := a.binder.readersOf(a.base, column)
-	list = slices.DeleteFunc(list, func(x dependent) bool { return slices.Contains(a.plan.Drop.Tables, refOf(x.table)) }) // with another column
-	for _, x := range list {
-		a.binder.Use(x.table)
-		a.plan.Drop.Tables = append(a.plan.Drop.Tables, refOf(x.table))
-	}
-	return list, err
-}
-
 // wrongKind refuses a relation that is not of the kind that a statement names.
 func wrongKind(kind ast.RelationKind, name string) *pgerror.Error {
 	return pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a %s", name, kind)
