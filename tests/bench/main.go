@@ -49,6 +49,8 @@ type options struct {
 	size    int // of the group that groupmove moves, in megabytes
 	// protocol is how statements are sent.
 	protocol string
+	// isolation is that of both systems; empty: each has its default.
+	isolation string
 	// against is another ssmr-server, which is compared with in place of PostgreSQL.
 	against string
 	scale   float64 // of TPC-H's tables
@@ -70,6 +72,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
 	flag.IntVar(&o.groups, "groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
 	flag.StringVar(&o.protocol, "protocol", "prepared", "how statements are sent, as pgbench -M: prepared, or simple, with their values in their texts")
+	flag.StringVar(&o.isolation, "isolation", "", "of transactions on both sides, 'read committed' or 'serializable'; by default PostgreSQL has the former and ssmr the latter")
 	flag.StringVar(&o.against, "against", "", "the program of another version of ssmr-server, to compare with in place of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "of the tables for -only tpch, the queries of TPC-H on one server each: 1 has 6,000,000 lines of orders")
 	flag.IntVar(&o.query, "query", 0, "the number of the only query of TPC-H; 0 for all")
@@ -130,6 +133,9 @@ func run(r *reporter, o options) {
 		host := harness.StartPostgres(r, o.nodes)
 		systems[0] = system{name: "postgres", host: host, user: "postgres", database: "postgres", protocol: o.protocol, pids: harness.PostgresPids(r, host)}
 		c.usePgbouncer(systems[0])
+	}
+	if o.isolation != "" {
+		c.setIsolation()
 	}
 	if slices.ContainsFunc(o.only, needsTables) {
 		prepare(r, systems)
