@@ -112,7 +112,7 @@ func (e *Execution) findRange(ctx context.Context, t *catalog.Table, o *plan.Obj
 	if err != nil || len(there) > e.x.cfg.LookUpRows || scan.tx == nil {
 		return there, err
 	}
-	return there, scan.adopt(ctx)
+	return there, scan.adopt(ctx, true)
 }
 
 // findInSnapshot is find in the state that the statement reads. Empty ids are of nothing.

@@ -394,7 +394,7 @@ func (r *lockingRows) told(ctx context.Context, scan *scanRows, err error) error
 	if r.e.tx == nil || pgerror.As(err) == nil || serialization(err) {
 		return err
 	}
-	if conflict := scan.adopt(ctx); conflict != nil {
+	if conflict := scan.adopt(ctx, false); conflict != nil {
 		return conflict
 	}
 	return err
@@ -480,5 +480,5 @@ func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err
 	if missing != nil {
 		return missing, nil
 	}
-	return nil, scan.adopt(ctx)
+	return nil, scan.adopt(ctx, true)
 }

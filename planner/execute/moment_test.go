@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -284,6 +285,89 @@ func TestAbsentSinceLater(t *testing.T) {
 		}
 		b.fails(tx, "SELECT n FROM a WHERE id = 5", pgerror.SerializationFailure)
 	})
+}
+
+// cursor is a query of a transaction that is read on while other statements run. Its chunks have few rows.
+type cursor struct {
+	*fixture
+	tx *execute.Transaction
+	e  *execute.Execution
+}
+
+// newCursor reads the first row of d, which lives in partition 4. Its transaction has read column a of rows 1 to 4 of u, one in each partition.
+func newCursor(t *testing.T) *cursor {
+	f := newFixture(t)
+	f.w.ChunkRows = 3
+	f.w.Choose = func(r execute.PlaceRequest) (parts []object.PartitionID, _ error) {
+		for _, row := range r.Rows {
+			parts = append(parts, object.PartitionID((row[0].Int()-1)%4+1))
+		}
+		return parts, nil
+	}
+	f.run("CREATE TABLE u (id int PRIMARY KEY, a int, b int) WITH (placement = 'chosen')")
+	f.run("INSERT INTO u SELECT g, 0, 0 FROM generate_series(1, 12) AS g")
+	f.run("INSERT INTO d SELECT 4 * g, 0 FROM generate_series(1, 50) AS g")
+	c := &cursor{fixture: f, tx: f.x.Begin(execute.TransactionOptions{})}
+	t.Cleanup(c.tx.Rollback)
+	f.must(c.tx, "SELECT a FROM u WHERE id IN (1, 2, 3, 4)")
+	var err error
+	if c.e, err = f.startIn(context.Background(), "SELECT id, a FROM d ORDER BY id", c.tx); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.e.Close)
+	if _, _, err := c.e.Next(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// TestCursorKeepsItsMoment holds that what a cursor reads on is of the state in which it began, though the transaction has found a
+// later one for all that was read before.
+func TestCursorKeepsItsMoment(t *testing.T) {
+	c := newCursor(t)
+	c.run("UPDATE d SET a = 1 WHERE id = 200")
+	c.run("UPDATE u SET a = 1 WHERE id > 4")
+	c.must(c.tx, "SELECT a FROM u WHERE id IN (1, 2, 3, 4)")
+	if rows, _, err := drain(c.e); err != nil || rows[len(rows)-1] != "200,0" {
+		t.Fatal(rows, err)
+	}
+	c.fails(c.tx, "SELECT a FROM u WHERE id = 5", pgerror.SerializationFailure)
+}
+
+// TestCursorBehindOtherColumns holds that a cursor does not go on in its state when the transaction has seen a later one in
+// other columns of a row that it had read before.
+func TestCursorBehindOtherColumns(t *testing.T) {
+	c := newCursor(t)
+	c.run("UPDATE d SET a = 1 WHERE id = 200")
+	c.run("UPDATE u SET b = 1 WHERE id = 1")
+	if b := c.must(c.tx, "SELECT b FROM u WHERE id = 1"); b != "1" {
+		t.Fatalf("b is %s", b)
+	}
+	if _, _, err := drain(c.e); code(err) != pgerror.SerializationFailure {
+		t.Errorf("rows from before and after are seen: %v", err)
+	}
+}
+
+// TestErrorOfSearchIsOfOneState holds that a search for rows to lock does not fail for what was so when it began, where it has read
+// a newer row since.
+func TestErrorOfSearchIsOfOneState(t *testing.T) {
+	b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+	b.w.ChunkRows = 1
+	other, tx := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{})
+	defer other.Rollback()
+	defer tx.Rollback()
+	b.must(other, "SELECT n FROM a WHERE id IN (2, 3, 4, 5) FOR UPDATE")
+	var changed atomic.Bool
+	b.w.SetHook(func(step string, p object.PartitionID) error {
+		if step == "lock" && !changed.Swap(true) {
+			b.run("UPDATE a SET n = 1 WHERE id IN (1, 6)")
+		}
+		if step == "next" && p == 1 { // of row 6 as it was
+			return pgerror.New(pgerror.DivisionByZero, "division by zero")
+		}
+		return nil
+	})
+	b.fails(tx, "SELECT n FROM a ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED", pgerror.SerializationFailure)
 }
 
 // changeTable gives a table another column.

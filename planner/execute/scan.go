@@ -375,11 +375,13 @@ func (r *scanRows) rangeOf(s *stream, chunk *command.Chunk) *footprint.Range {
 	}}
 }
 
-// adopt tells the transaction what a draft has read so far.
-func (r *scanRows) adopt(ctx context.Context) error {
+// adopt tells the transaction what a draft has read so far. last says that it has read nothing else since the draft began.
+func (r *scanRows) adopt(ctx context.Context, last bool) error {
 	var parts []object.PartitionID
 	for _, s := range r.streams {
-		parts = append(parts, s.part)
+		if last {
+			parts = append(parts, s.part)
+		}
 		if s.noted != nil && !r.tx.noteRange(r.table, s.noted, true) {
 			return r.tx.conflict(&command.Conflict{Table: r.table.ID})
 		}

@@ -164,6 +164,9 @@ func (f *Footprint) Read(id object.ID, at Place, revision object.Revision, used 
 		if at.Version >= o.Version {
 			f.locate(o, at, false)
 		}
+		if o.Revision != revision { // other columns of it may be seen from now on
+			f.reads++
+		}
 		return o.Kind != command.EffectNone || o.reread(revision, used, checked)
 	}
 	o := &Object{ID: id, Revision: revision, Used: used}

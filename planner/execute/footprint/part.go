@@ -54,6 +54,7 @@ func (f *Footprint) Extend(r *Range, spans []command.Span, print command.Fingerp
 	r.Spans, r.Print = spans, print
 	in := f.readsIn(r.Partition)
 	in.since = min(in.since, print.Index) // others may have been read later
+	f.held = false                        // and the moment may be later
 	f.reads++
 	f.resize(r)
 }
