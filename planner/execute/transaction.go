@@ -52,6 +52,8 @@ type Transaction struct {
 	x     *Executor
 	opts  TransactionOptions
 	print *footprint.Footprint
+	// entered is the version of the node's catalog when the last statement began.
+	entered uint64
 	// failed is why it cannot go on; ended says that it was committed or rolled back.
 	failed error
 	ended  bool
@@ -95,7 +97,7 @@ func (t *Transaction) Events() *notify.Events { return &t.events }
 // Begin makes a transaction. Nothing is sent by it.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
-	return &Transaction{x: x, opts: opts, print: footprint.New(opts.MaxBytes), readsOnly: opts.ReadOnly,
+	return &Transaction{x: x, opts: opts, print: footprint.New(opts.MaxBytes), readsOnly: opts.ReadOnly, entered: x.deps.Catalog.Catalog().Version,
 		held: memory.Hold{Account: opts.Memory}, events: notify.Events{Memory: memory.Hold{Account: opts.Memory}}}
 }
 
@@ -241,6 +243,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	if t.draft != nil && t.draft.Failed() != nil {
 		return t.fail(t.draft.Failed())
 	}
+	t.entered = t.x.deps.Catalog.Catalog().Version
 	t.lockTime, t.locks.fromLast, t.locks.forNext = settings.LockTimeout, t.locks.forNext, 0
 	for _, table := range p.Tables {
 		if !t.print.Uses(table) {
@@ -383,7 +386,7 @@ func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.P
 	if err := t.validate(ctx, f, parts); err != nil {
 		return err
 	}
-	t.print.Proven()
+	t.print.Proven(t.entered)
 	return nil
 }
 
@@ -400,7 +403,7 @@ func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, sta
 			}
 		}
 	}
-	if len(groups) == 1 && t.print.Holds() {
+	if len(groups) == 1 && t.print.Holds(t.x.deps.Catalog.Catalog().Version) {
 		return t.keep(ctx)
 	}
 	return t.finishRead(ctx, j.f, append(partsOf(groups), t.guarded(standing)...))

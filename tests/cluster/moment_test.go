@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -40,5 +41,36 @@ func TestAbsentRowsAreOfOneState(t *testing.T) {
 			harness.MustExec(t, reader, "ROLLBACK")
 			exec("DROP TABLE placed")
 		}
+	}
+}
+
+// TestSchemaIsOfOneState holds that a transaction which has seen a row does not see a schema change that was committed together with a
+// change of that row. Partitions need not tell of it: they may have heard of the new table before its COMMIT.
+func TestSchemaIsOfOneState(t *testing.T) {
+	cluster := harness.Start(t, 3, "--groups", "4")
+	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
+	exec := func(sql string) { harness.MustExec(t, admin, sql) }
+	changes := []string{"TRUNCATE other", "ALTER TABLE other ADD COLUMN more int DEFAULT 7"}
+	for _, change := range slices.Repeat(changes, 4) { // now and then the partition has other changes of tables to tell of
+		exec("CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
+		exec("CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 0)")
+		var home int
+		if err := admin.QueryRow(harness.Bounded(t), "SELECT _partition FROM other").Scan(&home); err != nil {
+			t.Fatal(err)
+		}
+		exec(fmt.Sprintf("MOVE seen WHERE id = 1 TO PARTITION %d", home%4+1))
+		exec(fmt.Sprintf("MOVE seen WHERE id = 2 TO PARTITION %d", home))
+
+		exec("BEGIN; " + change + "; SELECT count(*) FROM other")
+		harness.MustExec(t, reader, "BEGIN")
+		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 1")
+		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 2")
+		exec("UPDATE seen SET n = 1 WHERE id = 1; COMMIT")
+		_, err := reader.Exec(harness.Bounded(t), "SELECT * FROM other WHERE id = 1")
+		if harness.SQLState(err) != "40001" {
+			t.Errorf("%s: states from before and after are seen: %v", change, err)
+		}
+		harness.MustExec(t, reader, "ROLLBACK")
+		exec("DROP TABLE seen, other")
 	}
 }

@@ -8,7 +8,7 @@
 //	view.Overlay, err = f.Overlay(ctx, table, spans, partition)
 //	view.Checks, view.Since, err = f.ViewOf(ctx, partition, targets) // so that all that was read is of one state
 //	f.Told(partition, answer.Changes)
-//	ok := f.Holds()                       // else other partitions are asked: Advance, Unproven, Proven
+//	ok := f.Holds(version)                // else other partitions are asked: Advance, Unproven, Proven
 //
 // An object has one entry however often it is read and written: the revision of the
 // first read, and what the transaction makes of it in the end. So a delete and a

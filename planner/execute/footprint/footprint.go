@@ -82,6 +82,7 @@ type Footprint struct {
 	past    past
 
 	held     bool   // all that was read was so at the moment
+	catalog  uint64 // the version of one that is not later than the moment
 	answered *reads // whose answer is being noted
 	judged   int    // objects of that answer
 }

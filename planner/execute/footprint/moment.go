@@ -71,10 +71,11 @@ func (f *Footprint) owned(in *reads, id object.ID, at Place) bool {
 }
 
 // Holds reports whether all that was read is known to have been so at the moment. It is called when the objects of a partition's
-// answer were noted, behind Told.
-func (f *Footprint) Holds() bool {
+// answer were noted, behind Told. catalog is the version of the newest one: a schema change is committed together with rows, and
+// the partition that has answered need not have heard of it since.
+func (f *Footprint) Holds(catalog uint64) bool {
 	f.answered = nil
-	return f.held
+	return f.held && catalog == f.catalog
 }
 
 // Advance gives the moment up for one that is not before any answer so far. Proven says that such a one was found.
@@ -86,5 +87,6 @@ func (f *Footprint) Advance() {
 	}
 }
 
-// Proven says that there was a moment, since Advance, at which all that was read was so.
-func (f *Footprint) Proven() { f.held = true }
+// Proven says that there was a moment, since Advance, at which all that was read was so. catalog is the version of one that was
+// published before it.
+func (f *Footprint) Proven(catalog uint64) { f.held, f.catalog = true, catalog }
