@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -26,22 +24,19 @@ const (
 // dependency is a row of pg_depend: what depends on what, and how.
 type dependency struct {
 	class, object uint32
+	column        int
 	onClass, on   uint32
 	onColumn      int
 	kind          string
 }
 
-// pgDepend is pg_depend: what belongs to a table, the schemas that tables are in, and the types of users below domains.
+// pgDepend is pg_depend.
 func pgDepend(r *rows) {
 	if !r.depend(r.serverDependencies()) {
 		return
 	}
-	for _, t := range r.tablesWanted("objid", "refobjid") {
-		list := r.dependencies(t)
-		if t.View != nil {
-			list = append(list, r.viewDependencies(t)...)
-		}
-		if !r.depend(list) {
+	for _, t := range r.dependentTables() {
+		if !r.depend(r.dependencies(t)) {
 			return
 		}
 	}
@@ -50,15 +45,30 @@ func pgDepend(r *rows) {
 			return
 		}
 	}
-	for _, d := range r.domains() { // dumps have types in the order of their names otherwise
-		list := r.defaultDependencies(typeRelation, uint32(d.OID), d.Domain.Default)
-		if base := r.Type(d.Domain.Below()); base != nil {
-			list = append(list, dependency{typeRelation, uint32(d.OID), typeRelation, uint32(base.OID), 0, "n"})
-		}
-		if !r.depend(list) {
+	for _, d := range r.types() {
+		if !r.depend(r.typeDependencies(d)) {
 			return
 		}
 	}
+}
+
+// typeDependencies are those of a type that a user has made, of its array, and of the conditions of a domain.
+func (s *Source) typeDependencies(d *catalog.Definition) []dependency {
+	oid := uint32(d.OID)
+	array, _ := datum.Type{OID: oid, Mod: -1}.Array()
+	list := []dependency{{typeRelation, oid, 0, namespaceRelation, uint32(d.Schema), 0, "n"}, {typeRelation, array.OID, 0, typeRelation, oid, 0, "i"}}
+	if d.Domain == nil {
+		return list
+	}
+	if base := s.Type(d.Domain.Below()); base != nil { // dumps have types in the order of their names otherwise
+		list = append(list, dependency{typeRelation, oid, 0, typeRelation, uint32(base.OID), 0, "n"})
+	}
+	for i, c := range d.Domain.Checks {
+		if c.Name != "" {
+			list = append(list, dependency{constraintRelation, enumValueOID(d, i), 0, typeRelation, oid, 0, "a"})
+		}
+	}
+	return append(list, s.defaultDependencies(typeRelation, oid, d.Domain.Default)...)
 }
 
 // defaultDependencies has something depend on the relations that its default names, which may be nil.
@@ -72,7 +82,7 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (
 	}
 	expr.Walk(x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Const); ok && c.Typ.Is(datum.RegClass) && !c.Value.IsNull() && s.class(oidOf(c.Value)) != nil {
-			list = append(list, dependency{class, object, classRelation, oidOf(c.Value), 0, "n"})
+			list = append(list, dependency{class, object, 0, classRelation, oidOf(c.Value), 0, "n"})
 		}
 		return true
 	})
@@ -84,15 +94,20 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.Default) (
 func (s *Source) serverDependencies() []dependency {
 	extension := s.Extension("plpgsql")
 	member := func(class, oid uint32) dependency {
-		return dependency{class, oid, extensionRelation, uint32(extension.OID), 0, "e"}
+		return dependency{class, oid, 0, extensionRelation, uint32(extension.OID), 0, "e"}
 	}
 	list := []dependency{member(namespaceRelation, uint32(catalog.ServerSchema))}
 	if t := s.Type(datum.CIText); t != nil {
-		list = append(list, dependency{typeRelation, uint32(t.OID), extensionRelation, uint32(s.Extension(t.Name).OID), 0, "e"})
+		list = append(list, dependency{typeRelation, uint32(t.OID), 0, extensionRelation, uint32(s.Extension(t.Name).OID), 0, "e"})
+	}
+	for _, x := range catalog.Extensions() {
+		if d := s.Extension(x.Name); d != nil && d.Schema != catalog.CatalogSchema {
+			list = append(list, dependency{extensionRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"})
+		}
 	}
 	for _, f := range extensionFunctions() {
 		if d := s.Extension(expr.ExtensionOf(f.Name)); d != nil {
-			list = append(list, dependency{procRelation, f.ID, extensionRelation, uint32(d.OID), 0, "e"})
+			list = append(list, dependency{procRelation, f.ID, 0, extensionRelation, uint32(d.OID), 0, "e"})
 		}
 	}
 	s.build()
@@ -108,6 +123,7 @@ func (r *rows) depend(list []dependency) bool {
 	for _, d := range list {
 		r.set("classid", integer(d.class))
 		r.set("objid", integer(d.object))
+		r.set("objsubid", integer(d.column))
 		r.set("refclassid", integer(d.onClass))
 		r.set("refobjid", integer(d.on))
 		r.set("refobjsubid", integer(d.onColumn))
@@ -121,25 +137,44 @@ func (r *rows) depend(list []dependency) bool {
 
 // dependenciesOf is what a sequence depends on: its schema, and the column that it belongs to.
 func dependenciesOf(d *catalog.Definition) []dependency {
-	list := []dependency{{classRelation, uint32(d.OID), namespaceRelation, uint32(d.Schema), 0, "n"}}
+	list := []dependency{{classRelation, uint32(d.OID), 0, namespaceRelation, uint32(d.Schema), 0, "n"}}
 	if of := d.Sequence.Owner; of.Table != 0 {
 		kind := "a"
 		if d.Sequence.Identity {
 			kind = "i"
 		}
-		list = append(list, dependency{classRelation, uint32(d.OID), classRelation, uint32(of.Table), of.Column, kind})
+		list = append(list, dependency{classRelation, uint32(d.OID), 0, classRelation, uint32(of.Table), of.Column, kind})
 	}
 	return list
 }
 
-// tablesWanted are the tables that numbers in some columns may be about, ascending by number.
-func (r *rows) tablesWanted(columns ...string) (list []*catalog.Table) {
-	for _, column := range columns {
-		if c := r.class(r.wantedOID(column)); c != nil && c.table != nil {
-			return []*catalog.Table{c.table}
-		}
+// dependentTables are the tables that the wanted rows of pg_depend may come from, ascending by number.
+func (r *rows) dependentTables() []*catalog.Table {
+	if c := r.class(r.wantedOID("objid")); c != nil && c.table != nil {
+		return []*catalog.Table{c.table}
 	}
-	for _, c := range r.classes {
+	on, ok := r.wanted("refobjid")
+	if !ok {
+		return r.tablesAndViews()
+	}
+	r.dependents.Do(func() {
+		tables := make(map[uint32][]*catalog.Table)
+		for _, t := range r.tablesAndViews() {
+			for _, d := range r.dependencies(t) {
+				if have := tables[d.on]; len(have) == 0 || have[len(have)-1] != t {
+					tables[d.on] = append(have, t)
+				}
+			}
+		}
+		r.dependents.tables = tables
+	})
+	return r.dependents.tables[on]
+}
+
+// tablesAndViews are those of users, ascending by number.
+func (x *Index) tablesAndViews() (list []*catalog.Table) {
+	x.build()
+	for _, c := range x.classes {
 		if c.table != nil && uint32(c.table.OID) == c.oid {
 			list = append(list, c.table)
 		}
@@ -147,51 +182,73 @@ func (r *rows) tablesWanted(columns ...string) (list []*catalog.Table) {
 	return list
 }
 
+// dependencies are those of a table or view, and of its parts.
 func (s *Source) dependencies(t *catalog.Table) []dependency {
 	table := uint32(t.OID)
-	list := []dependency{{classRelation, table, namespaceRelation, uint32(t.Schema), 0, "n"}}
+	list := []dependency{{classRelation, table, 0, namespaceRelation, uint32(t.Schema), 0, "n"}}
 	for i := range t.Columns {
+		c := &t.Columns[i]
+		declared := c.Type
+		if c.Domain != nil {
+			declared = c.Domain.Type()
+		}
+		if !c.Dropped && s.Type(declared) != nil {
+			list = append(list, dependency{classRelation, table, i + 1, typeRelation, declared.OID, 0, "n"})
+		}
 		if s.defaultOf(t, i) == "" {
 			continue
 		}
 		def := partOID(t, firstDefault+part(i))
-		list = append(list, dependency{attrdefRelation, def, classRelation, table, i + 1, "a"})
-		if t.Columns[i].Serial {
-			list = append(list, dependency{attrdefRelation, def, classRelation, uint32(t.Columns[i].Sequence), 0, "n"})
+		list = append(list, dependency{attrdefRelation, def, 0, classRelation, table, i + 1, "a"})
+		if c.Serial {
+			list = append(list, dependency{attrdefRelation, def, 0, classRelation, uint32(c.Sequence), 0, "n"})
 		}
-		list = append(list, s.defaultDependencies(attrdefRelation, def, t.Columns[i].Default)...)
+		list = append(list, s.defaultDependencies(attrdefRelation, def, c.Default)...)
+		if c.Generated != nil {
+			list = append(list, onColumns(attrdefRelation, def, table, columnsIn(c.Generated.Expr), "n")...)
+		}
 	}
 	if !t.HiddenKey() {
-		for _, k := range t.PrimaryKey {
-			list = append(list, dependency{constraintRelation, partOID(t, keyConstraint), classRelation, table, k + 1, "a"})
-		}
-		list = append(list, dependency{classRelation, partOID(t, keyIndex), constraintRelation, partOID(t, keyConstraint), 0, "i"})
+		list = append(list, onColumns(constraintRelation, partOID(t, keyConstraint), table, t.PrimaryKey, "a")...)
+		list = append(list, dependency{classRelation, partOID(t, keyIndex), 0, constraintRelation, partOID(t, keyConstraint), 0, "i"})
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		object, class := uint32(x.OID), uint32(classRelation)
 		if x.Constraint {
 			object, class = constraintOID(x), constraintRelation
-			list = append(list, dependency{classRelation, uint32(x.OID), constraintRelation, object, 0, "i"})
+			list = append(list, dependency{classRelation, uint32(x.OID), 0, constraintRelation, object, 0, "i"})
 		}
-		for _, c := range x.Reads {
-			list = append(list, dependency{class, object, classRelation, table, c + 1, "a"})
-		}
+		list = append(list, onColumns(class, object, table, x.Reads, "a")...)
 	}
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		for n, c := range k.Columns {
-			list = append(list, dependency{constraintRelation, uint32(k.OID), classRelation, table, c + 1, "a"},
-				dependency{constraintRelation, uint32(k.OID), classRelation, uint32(k.Parent), k.To[n] + 1, "n"})
+			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, table, c + 1, "a"},
+				dependency{constraintRelation, uint32(k.OID), 0, classRelation, uint32(k.Parent), k.To[n] + 1, "n"})
 		}
 		if parent := s.TableByOID(k.Parent); parent != nil {
-			list = append(list, dependency{constraintRelation, uint32(k.OID), classRelation, referredIndex(parent, k), 0, "n"})
+			list = append(list, dependency{constraintRelation, uint32(k.OID), 0, classRelation, referredIndex(parent, k), 0, "n"})
 		}
 	}
 	for i := range t.Checks {
-		for _, c := range columnsIn(t.Checks[i].Expr) {
-			list = append(list, dependency{constraintRelation, partOID(t, firstCheck+part(i)), classRelation, table, c + 1, "a"})
+		for _, kind := range [...]string{"a", "n"} {
+			list = append(list, onColumns(constraintRelation, partOID(t, firstCheck+part(i)), table, columnsIn(t.Checks[i].Expr), kind)...)
 		}
 	}
-	return slices.Clip(list)
+	for i := range t.Security.Policies {
+		list = append(list, policyDependencies(t, i)...)
+	}
+	if t.View != nil {
+		list = append(list, s.viewDependencies(t)...)
+	}
+	return list
+}
+
+// onColumns has something depend on columns of a table, which are given by their indexes.
+func onColumns(class, object, table uint32, columns []int, kind string) (list []dependency) {
+	for _, c := range columns {
+		list = append(list, dependency{class, object, 0, classRelation, table, c + 1, kind})
+	}
+	return list
 }

@@ -155,7 +155,7 @@ func (c *class) rowType() uint32 {
 	if c.kind == indexKind || c.kind == sequenceKind {
 		return 0
 	}
-	return 1<<30 | (c.oid<<partBits|uint32(rowType))&(1<<30-1)
+	return rowType.of(c.oid)
 }
 
 // rowTypes are the types of whole rows, which tables and views have. No column can have one, but clients find

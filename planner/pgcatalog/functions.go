@@ -64,7 +64,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_partition_constraintdef":     always(datum.Null),
 	"pg_get_partkeydef":                  always(datum.Null),
 	"pg_get_replica_identity_index":      always(datum.Null),
-	"pg_get_ruledef":                     always(datum.Null),
+	"pg_get_ruledef":                     ruleDefinition,
 	"pg_get_statisticsobjdef":            always(datum.Null),
 	"pg_get_statisticsobjdef_columns":    always(datum.Null),
 	"pg_get_triggerdef":                  always(datum.Null),

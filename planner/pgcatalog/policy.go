@@ -81,3 +81,22 @@ func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
 	}
 	return datum.NewArray(datum.Name, names)
 }
+
+// policyDependencies are the table of a policy, and what its conditions read.
+func policyDependencies(t *catalog.Table, i int) []dependency {
+	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+part(i))
+	list := []dependency{{policyRelation, oid, 0, classRelation, uint32(t.OID), 0, "a"}}
+	for _, c := range [...]*catalog.Condition{p.Using, p.Check} {
+		if c == nil {
+			continue
+		}
+		list = append(list, onColumns(policyRelation, oid, uint32(t.OID), columnsIn(c.Expr), "n")...)
+		for k, n := range c.Names {
+			if k > 0 && len(n.Used) == 0 {
+				list = append(list, dependency{policyRelation, oid, 0, classRelation, uint32(n.Table), 0, "n"})
+			}
+			list = append(list, onColumns(policyRelation, oid, uint32(n.Table), n.Used, "n")...)
+		}
+	}
+	return list
+}

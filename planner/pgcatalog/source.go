@@ -69,6 +69,11 @@ type Index struct {
 	byOID   map[uint32]*class
 	byName  map[catalog.Name]*class
 	byPart  map[uint32]*catalog.Table // by partOID of the first part
+	// dependents are the tables that depend on something, or whose parts do, by its number; see dependentTables.
+	dependents struct {
+		sync.Once
+		tables map[uint32][]*catalog.Table
+	}
 }
 
 // Indexes keeps the Index of the newest snapshot that was asked for.
@@ -127,9 +132,10 @@ const partBits = 12
 // partOID is the number of a part of a table. It follows from the table's: numbers above 2^30 are
 // never given to anything else. (Tables whose numbers are 2^18 apart share them: nothing but look-ups
 // by these numbers would notice.)
-func partOID(t *catalog.Table, p part) uint32 {
-	return 1<<30 | (uint32(t.OID)<<partBits|uint32(p))&(1<<30-1)
-}
+func partOID(t *catalog.Table, p part) uint32 { return p.of(uint32(t.OID)) }
+
+// of is partOID for the class of a number.
+func (p part) of(class uint32) uint32 { return 1<<30 | (class<<partBits|uint32(p))&(1<<30-1) }
 
 // build makes the index, when it is first used.
 func (x *Index) build() {

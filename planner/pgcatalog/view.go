@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -52,12 +51,28 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if c == nil || c.table == nil || c.table.View == nil {
 		return datum.Null, nil
 	}
-	if pretty := len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()); pretty && s.Deparse != nil {
-		if query, ok := s.Deparse(c.table); ok {
-			return text(query + ";"), nil
+	return text(s.shownQuery(c.table, len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()))), nil
+}
+
+// shownQuery is the query of a view, written anew where it is to be pretty and can be.
+func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
+	if pretty && s.Deparse != nil {
+		if query, ok := s.Deparse(t); ok {
+			return query + ";"
 		}
 	}
-	return text(s.viewDefinition(c.table)), nil
+	return s.viewDefinition(t)
+}
+
+// ruleDefinition is pg_get_ruledef. The only rules are those of views.
+func ruleDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
+	t := s.tableOfPart(oidOf(a[0]))
+	if t == nil || t.View == nil || partOID(t, viewRule) != oidOf(a[0]) {
+		return datum.Null, nil
+	}
+	pretty := len(a) > 1 && a[1].Bool()
+	name := s.qualified(t.Schema, t.Name, pretty && s.visible(s.class(uint32(t.OID))))
+	return text("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + name + " DO INSTEAD " + s.shownQuery(t, pretty)), nil
 }
 
 // viewOptions are the options of a view, as CREATE VIEW ... WITH has them; NULL where it has none.
@@ -108,8 +123,11 @@ func pgMatviews(r *rows) {
 
 // pgRewrite is pg_rewrite: the rule of each view that its query is.
 func pgRewrite(r *rows) {
-	for _, c := range slices.Concat(r.views(viewKind), r.views(matviewKind)) {
-		r.set("oid", integer(partOID(c.table, viewRule)))
+	for _, c := range r.classesOf("ev_class") {
+		if c.kind != viewKind && c.kind != matviewKind {
+			continue
+		}
+		r.set("oid", integer(viewRule.of(c.oid)))
 		r.set("rulename", text("_RETURN"))
 		r.set("ev_class", integer(c.oid))
 		r.set("ev_type", text("1"))
@@ -125,29 +143,27 @@ func pgRewrite(r *rows) {
 // viewDependencies are what the query of a view depends on.
 func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 	rule := partOID(t, viewRule)
-	list := []dependency{{rewriteRelation, rule, classRelation, uint32(t.OID), 0, "i"}}
+	list := []dependency{{rewriteRelation, rule, 0, classRelation, uint32(t.OID), 0, "i"}}
 	for _, u := range t.View.Uses {
 		if u.Type != 0 {
-			list = append(list, dependency{rewriteRelation, rule, typeRelation, uint32(u.Type), 0, "n"})
+			list = append(list, dependency{rewriteRelation, rule, 0, typeRelation, uint32(u.Type), 0, "n"})
 		}
 		if u.Class != 0 && u.Class != t.OID {
-			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(u.Class), 0, "n"})
+			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(u.Class), 0, "n"})
 		}
 	}
 	for _, n := range t.View.Names[1:] {
 		if len(n.Used) == 0 {
-			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(n.Table), 0, "n"})
+			list = append(list, dependency{rewriteRelation, rule, 0, classRelation, uint32(n.Table), 0, "n"})
 		}
 		if of := s.TableByOID(n.Table); n.Keyed && of != nil && of.DeclaredKey() != nil { // so a dump makes the view behind the key
 			key := partOID(of, keyConstraint)
 			if x := of.AddedKey(); x != nil {
 				key = constraintOID(x)
 			}
-			list = append(list, dependency{rewriteRelation, rule, constraintRelation, key, 0, "n"})
+			list = append(list, dependency{rewriteRelation, rule, 0, constraintRelation, key, 0, "n"})
 		}
-		for _, c := range n.Used {
-			list = append(list, dependency{rewriteRelation, rule, classRelation, uint32(n.Table), c + 1, "n"})
-		}
+		list = append(list, onColumns(rewriteRelation, rule, uint32(n.Table), n.Used, "n")...)
 	}
 	return list
 }
