@@ -78,6 +78,15 @@ func bpcharOctets(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(len(s))), err
 }
 
+// columnSize is pg_column_size: the bytes that a value takes in a row of ssmr, before the store compresses it.
+func columnSize(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
+	if err := env.Copies(1, datum.TupleBytes(a)); err != nil {
+		return datum.Datum{}, err
+	}
+	stored, err := datum.AppendValuesLong(env.Stopper(), nil, a)
+	return datum.NewInt(int64(len(stored))), err
+}
+
 func byteLen(a datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(len(a.ByteString()))), nil
 }

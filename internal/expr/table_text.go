@@ -129,7 +129,7 @@ func textFunctions() []fun {
 		{3448, "pg_collation_actual_version", "oid", "text", "v", nil},
 		{3162, "pg_collation_for", "any", "text", "sn", nil},
 		{2121, "pg_column_compression", "any", "text", "s", nil},
-		{1269, "pg_column_size", "any", "int4", "s", nil},
+		{1269, "pg_column_size", "any", "int4", "s", fnx(columnSize)},
 		{6249, "pg_database_collation_actual_version", "oid", "text", "v", nil},
 		{3780, "pg_drop_replication_slot", "name", "void", "v", nil},
 		{6173, "pg_get_statisticsobjdef_expressions", "oid", "_text", "s", nil},
