@@ -120,6 +120,13 @@ func (s *Session) builds(b *pgcatalog.Building) {
 	s.activity.about.Building = b
 }
 
+// copies tells others how far the session's COPY is; zero: it has ended.
+func (s *Session) copies(c pgcatalog.Copying) {
+	s.activity.mu.Lock()
+	defer s.activity.mu.Unlock()
+	s.activity.about.Copying = c
+}
+
 // rests says that the session waits for its client.
 func (s *Session) rests() {
 	s.contention = contention{}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/notify"
@@ -26,6 +27,8 @@ type Config struct {
 	Version string
 	// Database is what clients have to call the database; empty: what they like.
 	Database string
+	// Access are the rules by which the node lets clients in. They are only shown here.
+	Access auth.Rules
 	// Plans and PlanBytes bound the plans that the node keeps, by number and by about
 	// what they take in memory. Defaults 4096 and 64 MiB.
 	Plans     int

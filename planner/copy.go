@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/copydata"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -22,6 +23,7 @@ import (
 // because that may have to be started again.
 type copyInput struct {
 	client session.Copier
+	tell   func(pgcatalog.Copying) // how far it is
 	copy   *plan.Copy
 	held   memory.Hold
 	blocks [][]byte     // the first of the data
@@ -56,7 +58,7 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 		if err != nil {
 			return nil, err
 		}
-		r.input = &copyInput{client: client, held: memory.Hold{Account: r.s.start.Memory}, row: memory.Hold{Account: r.s.start.Memory}}
+		r.input = &copyInput{client: client, tell: r.s.copies, held: memory.Hold{Account: r.s.start.Memory}, row: memory.Hold{Account: r.s.start.Memory}}
 		r.input.space = r.s.disk.Space(&r.input.held)
 	}
 	if r.input.asked && !slices.Equal(r.input.copy.Columns, c.Columns) {
@@ -72,14 +74,14 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 
 // open reads the rows, from the first.
 func (in *copyInput) open(f *datum.Format) operator.Rows {
-	rows := &copyRows{in: in, blocks: in.blocks}
+	rows := &copyRows{in: in, blocks: in.blocks, done: pgcatalog.Copying{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
 	if in.rest != nil {
 		rows.rest = in.rest.Reader()
 	}
 	in.format = *f
 	in.format.Meter = rows
 	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
-	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.more, Reserve: in.held.Add}
+	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.counted, Reserve: in.held.Add}
 	return rows
 }
 
@@ -89,13 +91,20 @@ type copyRows struct {
 	in     *copyInput
 	blocks [][]byte      // that are left to be read
 	rest   *spill.Reader // nil: nothing is left there
+	done   pgcatalog.Copying
 }
 
 // Next returns the next row.
 func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	r.in.row.Release()
 	r.ctx = ctx
-	return r.in.reader.Next(ctx)
+	row, ok, err := r.in.reader.Next(ctx)
+	if ok {
+		r.done.Rows++
+	} else {
+		r.in.tell(r.done)
+	}
+	return row, ok, err
 }
 
 // Spend implements datum.Meter.
@@ -107,6 +116,14 @@ func (r *copyRows) Close() {
 	if r.rest != nil {
 		r.rest.Close()
 	}
+}
+
+// counted is more, and tells others what was read before.
+func (r *copyRows) counted(ctx context.Context) ([]byte, error) {
+	r.in.tell(r.done)
+	b, err := r.more(ctx)
+	r.done.Bytes += int64(len(b))
+	return b, err
 }
 
 // more returns the next piece of the data: what an earlier start has received, and then what the client sends.
@@ -201,6 +218,7 @@ func (in *copyInput) chooseDomain(env *expr.Env) {
 func (in *copyInput) release() {
 	if in != nil {
 		in.blocks, in.rest, in.reader = nil, nil, nil
+		in.tell(pgcatalog.Copying{})
 		in.space.Close()
 		in.held.Release()
 	}
@@ -233,8 +251,19 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		return b
 	}
 	var row []datum.Datum
-	appendRow := func(b []byte) []byte { return w.AppendRow(begin(b), row) }
-	for n := int64(0); ; n++ {
+	done := pgcatalog.Copying{Command: "COPY TO", Table: uint32(c.OID)}
+	defer r.s.copies(pgcatalog.Copying{})
+	appendRow := func(b []byte) []byte {
+		before := len(b)
+		b = w.AppendRow(begin(b), row)
+		done.Bytes += int64(len(b) - before)
+		return b
+	}
+	for n, told := int64(0), int64(-copyBlock); ; n++ {
+		if done.Bytes-told >= copyBlock {
+			done.Rows, told = n, done.Bytes
+			r.s.copies(done)
+		}
 		var ok bool
 		if row, ok, err = r.next(ctx); err != nil {
 			return session.Completion{}, err

@@ -245,7 +245,7 @@ func (n *Node) startPlanner(context.Context) error {
 	n.serveTableLocks()
 	n.planner, err = planner.New(planner.Config{
 		Version: Version(), Database: n.cfg.Database, Turns: n.turns, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: disk,
-		Settings: n.settings(),
+		Settings: n.settings(), Access: n.cfg.Access,
 	}, planner.Dependencies{Executor: executor, Catalog: n.cache, Policies: n.policies, Locks: n.locks, Channels: n.channels, Peers: peers{n}})
 	if err == nil {
 		n.serveSessions()

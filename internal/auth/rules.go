@@ -88,6 +88,18 @@ func (r *Rule) TrustsStrangers() bool {
 	})
 }
 
+// Words are the fields of the rule as they were written, each with the words between its commas.
+func (r *Rule) Words() [][]string {
+	fields, _ := split(r.Text) // it was read before
+	words := make([][]string, len(fields))
+	for i, field := range fields {
+		for _, n := range field {
+			words[i] = append(words[i], n.text)
+		}
+	}
+	return words
+}
+
 // Parse reads rules. Empty lines, and what follows a '#', are passed over.
 func Parse(lines []string) (Rules, error) {
 	rules := make(Rules, 0, len(lines))

@@ -40,8 +40,11 @@ func (b *Binder) copy(ctx context.Context, s *ast.Copy) (*plan.Plan, error) {
 func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	query := s.Query
 	if query == nil {
-		if t, err := b.Lookup(s.Table); err == nil && t.Table != nil && t.Table.IsView() {
-			return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy from view \"%s\"", s.Table.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
+		if t, err := b.Lookup(s.Table); err == nil && t.Table != nil {
+			if t.Table.IsView() {
+				return nil, pgerror.New(pgerror.WrongObjectType, "cannot copy from view \"%s\"", s.Table.Name).WithHint("Try the COPY (SELECT ...) TO variant.")
+			}
+			c.OID = t.Table.OID
 		}
 		all := &ast.Select{Pos: s.Table.Pos, From: []ast.TableExpr{&ast.Table{Pos: s.Table.Pos, Name: s.Table}}}
 		names, err := b.copiedColumns(s)
@@ -110,6 +113,7 @@ func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	if err := ins.columns(); err != nil {
 		return nil, Unplaced(err)
 	}
+	c.OID = t.OID
 	n := &plan.Insert{Table: t, Source: &plan.CopyInput{Columns: len(ins.targets)}}
 	row, given := make([]expr.Expr, len(t.Columns)), make([]bool, len(t.Columns))
 	for i, at := range ins.targets {

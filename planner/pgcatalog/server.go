@@ -225,6 +225,8 @@ type Activity struct {
 	Transaction object.TransactionID
 	// Building is the index or the constraint that the session is building; nil: none.
 	Building *Building
+	// Copying is the COPY that it executes; zero: none.
+	Copying Copying `json:",omitzero"`
 }
 
 // Building tells how far a session is with building an index, or checking a constraint, over rows that there are.
@@ -232,6 +234,24 @@ type Building struct {
 	Table, Index   uint32 // their numbers
 	Command        string // CREATE INDEX
 	Rows, RowsDone int64  // Rows is about right; 0: it is not known
+}
+
+// Copying tells how far a COPY is.
+type Copying struct {
+	Command     string // COPY FROM or COPY TO
+	Table       uint32 // its number; 0 for a query
+	Bytes, Rows int64
+}
+
+// ofSession sets the columns that say which session a row is about.
+func (r *rows) ofSession(s *Activity) {
+	r.set("pid", integer(s.PID))
+	if d := r.DatabaseNamed(s.Database); d != nil {
+		r.set("datid", integer(d.OID))
+	} else {
+		r.set("datid", integer(catalog.Database))
+	}
+	r.set("datname", text(s.Database))
 }
 
 // sessions are those of all nodes, by their process ids.
@@ -321,13 +341,7 @@ func pgStatProgressCreateIndex(r *rows) {
 		if b == nil {
 			continue
 		}
-		r.set("pid", integer(s.PID))
-		if d := r.DatabaseNamed(s.Database); d != nil {
-			r.set("datid", integer(d.OID))
-		} else {
-			r.set("datid", integer(catalog.Database))
-		}
-		r.set("datname", text(s.Database))
+		r.ofSession(&s)
 		if r.mayWatch(r.Role(s.User)) {
 			r.set("relid", integer(b.Table))
 			r.set("index_relid", integer(b.Index))
@@ -345,17 +359,33 @@ func pgStatProgressCreateIndex(r *rows) {
 	}
 }
 
+// pgStatProgressCopy is pg_stat_progress_copy. Nobody counts the rows that WHERE leaves out.
+func pgStatProgressCopy(r *rows) {
+	for _, s := range r.sessions() {
+		c := &s.Copying
+		if c.Command == "" {
+			continue
+		}
+		r.ofSession(&s)
+		if r.mayWatch(r.Role(s.User)) {
+			r.set("relid", integer(c.Table))
+			r.set("command", text(c.Command))
+			r.set("type", text("PIPE"))
+			r.set("bytes_processed", integer(c.Bytes))
+			r.set("bytes_total", integer(0))
+			r.set("tuples_processed", integer(c.Rows))
+		}
+		if !r.pass() {
+			return
+		}
+	}
+}
+
 // pgStatActivity is pg_stat_activity. What others do is shown to those who may know it.
 func pgStatActivity(r *rows) {
 	for _, s := range r.sessions() {
 		role := r.Role(s.User)
-		if d := r.DatabaseNamed(s.Database); d != nil {
-			r.set("datid", integer(d.OID))
-		} else {
-			r.set("datid", integer(catalog.Database))
-		}
-		r.set("datname", text(s.Database))
-		r.set("pid", integer(s.PID))
+		r.ofSession(&s)
 		r.set("usename", text(s.User))
 		if role != nil {
 			r.set("usesysid", integer(role.ID))

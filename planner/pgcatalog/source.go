@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/auth"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
@@ -34,6 +35,8 @@ type Session struct {
 	Database string
 	// FirstDatabase is the name of the one that nobody has made; empty where it goes by any.
 	FirstDatabase string
+	// Access are the rules by which the node lets clients in, for pg_hba_file_rules.
+	Access auth.Rules
 	// Settings are the run-time parameters, for pg_settings.
 	Settings func() []Setting
 	// Cursors and Prepared are the session's own, for pg_cursors and pg_prepared_statements.

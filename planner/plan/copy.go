@@ -2,6 +2,7 @@ package plan
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/copydata"
 )
 
@@ -9,6 +10,7 @@ import (
 type Copy struct {
 	From    bool // the client sends rows
 	Table   string
+	OID     object.OID // of the table; 0 for a query
 	Options copydata.Options
 	Columns []copydata.Column
 	Targets []*catalog.Column // of COPY FROM: those of the table

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -67,4 +69,52 @@ func TestCopyErrors(t *testing.T) {
 			t.Errorf("COPY %s, %q:\n  ssmr:       %s\n  PostgreSQL: %s", c.copy, c.data, told[0], told[1])
 		}
 	}
+}
+
+// TestCopyProgress holds that other sessions see how far a COPY is, until it ends.
+func TestCopyProgress(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE copied (a int, b int)")
+	copier, watcher := dial(t, node.DSN()), dial(t, node.DSN())
+	await := func(sql, want string) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
+			got, err := run(watcher, sql)
+			if err == nil && got.Code == "" && strings.Join(got.Rows, "\n") == want {
+				return
+			}
+			if err != nil || got.Code != "" || time.Now().After(end) {
+				t.Fatalf("%s: %v, %v; want %s", sql, got, err, want)
+			}
+		}
+	}
+	const progress = `SELECT relid::regclass, command, type, bytes_processed, bytes_total, tuples_processed FROM pg_stat_progress_copy`
+	data, sender := io.Pipe()
+	defer sender.Close()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := copier.CopyFrom(context.Background(), data, "COPY copied FROM STDIN")
+		ended <- err
+	}()
+	fmt.Fprint(sender, "1\t2\n3\t4\n")
+	await(progress, `"copied" "COPY FROM" "PIPE" "8" "0" "2"`)
+	sender.Close()
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	await(progress, "")
+
+	receiver, out := io.Pipe()
+	defer receiver.Close()
+	go func() {
+		_, err := copier.CopyTo(context.Background(), out, "COPY (SELECT repeat('x', 9999) FROM generate_series(1, 5000)) TO STDOUT")
+		ended <- err
+		out.Close()
+	}()
+	await(`SELECT relid, command, bytes_processed / tuples_processed FROM pg_stat_progress_copy WHERE tuples_processed > 0`, `"0" "COPY TO" "10000"`)
+	_, err := io.Copy(io.Discard, receiver)
+	if err = errors.Join(err, <-ended); err != nil {
+		t.Fatal(err)
+	}
+	await(progress, "")
 }

@@ -21,3 +21,15 @@ SELECT count(*) FROM pg_stat_xact_all_tables WHERE relname IN ('browsed', 'pg_cl
 SELECT * FROM pg_ident_file_mappings;
 SELECT * FROM pg_config, pg_shmem_allocations, pg_backend_memory_contexts LIMIT 0;
 DROP TABLE browsed;
+
+-- Rules of access, and the sizes of values, whose numbers are each server's own.
+SELECT * FROM pg_hba_file_rules WHERE line_number < 0;
+SELECT DISTINCT type, database, user_name, auth_method, options, error FROM pg_hba_file_rules WHERE type = 'host' AND auth_method = 'trust' AND database = '{all}';
+CREATE ROLE browsing;
+SET ROLE browsing;
+SELECT * FROM pg_hba_file_rules;
+RESET ROLE;
+DROP ROLE browsing;
+SELECT * FROM pg_stat_progress_copy;
+SELECT pg_column_size(true), pg_column_size(NULL::text), pg_column_size(repeat('x', 1000)) BETWEEN 1000 AND 1004, pg_column_size('abc') BETWEEN 4 AND 7;
+SELECT pg_column_size(v) > pg_column_size(a), pg_column_size(a) > pg_column_size(a[1]) FROM (VALUES (ARRAY[1, 2], 'text')) v (a, b);
