@@ -116,7 +116,7 @@ func (r *scanRows) atHome(ctx context.Context) error {
 		return err
 	}
 	r.reads = r.tx.print.Reads()
-	return r.tx.finishRead(ctx, r.f, []object.PartitionID{s.part})
+	return r.finishBegin(ctx, []object.PartitionID{s.part})
 }
 
 // leftHome takes a refusal of what was asked as the home of all objects in the spans: all partitions are asked next.

@@ -370,6 +370,32 @@ func TestErrorOfSearchIsOfOneState(t *testing.T) {
 	b.fails(tx, "SELECT n FROM a ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED", pgerror.SerializationFailure)
 }
 
+// TestScanIsOfItsInstant holds that a scan gives no rows of an instant at which something that was read before was different, though
+// that is as it was read again when it is compared.
+func TestScanIsOfItsInstant(t *testing.T) {
+	for _, chunkRows := range []int{1, 100} {
+		b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+		b.w.ChunkRows = chunkRows
+		b.run("CREATE TABLE other (id int PRIMARY KEY, n int) WITH (placement = 'chosen')")
+		b.run("INSERT INTO other SELECT g, 0 FROM generate_series(1, 9) AS g")
+		tx := b.x.Begin(execute.TransactionOptions{})
+		defer tx.Rollback()
+		b.must(tx, "SELECT n FROM a WHERE id = 1")
+		b.run("UPDATE a SET n = 0 WHERE id = 1")
+		b.run("UPDATE other SET n = 1 WHERE id = 9")
+		var changed atomic.Bool
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "validate" && !changed.Swap(true) {
+				b.run("UPDATE other SET n = 0 WHERE id = 9")
+				b.run("UPDATE a SET n = 100 WHERE id = 1")
+			}
+			return nil
+		})
+		b.fails(tx, "SELECT sum(n) FROM other", pgerror.SerializationFailure)
+		b.w.SetHook(nil)
+	}
+}
+
 // changeTable gives a table another column.
 func (f *fixture) changeTable(name string) {
 	t := f.w.Catalog().Relation("public", name)

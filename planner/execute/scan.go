@@ -73,7 +73,7 @@ type scanRows struct {
 	kept   bool         // pinned is the transaction's
 	unread atomic.Int32 // streams that have not read from it
 	reads  uint64       // the transaction's, as far as they are of the scan or before it
-	behind bool         // the transaction has read newer states than the scan's
+	behind bool         // what the transaction has read is not known to have been so at the scan's instant
 	now    *stream      // whose chunk is given out
 	row    []datum.Datum
 	merged operator.Rows // in order; nil: not begun
@@ -168,7 +168,14 @@ func (r *scanRows) begin(ctx context.Context) error {
 	if r.draft {
 		return nil
 	}
-	return r.tx.finishRead(ctx, r.f, parts)
+	return r.finishBegin(ctx, parts)
+}
+
+// finishBegin is called when all partitions have begun to answer. Chunks that are not noted yet are of the scan's instant, too.
+func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) error {
+	later, err := r.tx.findMoment(ctx, r.f, parts)
+	r.behind = r.behind || later
+	return err
 }
 
 // shortScan bounds the objects that are looked at in less time than other goroutines need to begin.
@@ -354,7 +361,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *stream, chunk *command.Chun
 	} else {
 		r.tx.print.Extend(s.noted, readSpans(s.read.Spans, chunk.Upto, s.read.Reverse), chunk.Print)
 	}
-	if r.behind { // other statements have read since the scan began
+	if r.behind {
 		if err := r.tx.finishRead(ctx, r.f, nil); err != nil {
 			return err
 		}

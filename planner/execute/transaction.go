@@ -379,15 +379,20 @@ func (t *Transaction) learn(redirects []command.Redirect) {
 // finishRead is called when a statement has read: it sees to it that everything that was read is of one state. parts
 // were read at one instant, and told what has changed, or nothing has changed there until then.
 func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.PartitionID) error {
+	_, err := t.findMoment(ctx, f, parts)
+	return err
+}
+
+// findMoment is finishRead for who reads on at the instant of parts. later says that what was read before may have been different then.
+func (t *Transaction) findMoment(ctx context.Context, f *facts, parts []object.PartitionID) (later bool, err error) {
 	if err := t.keep(ctx); err != nil || t.opts.ReadCommitted {
-		return err
+		return false, err
 	}
 	t.print.Advance()
-	if err := t.validate(ctx, f, parts); err != nil {
-		return err
+	if later, err = t.validate(ctx, f, parts); err == nil {
+		t.print.Proven(t.entered)
 	}
-	t.print.Proven(t.entered)
-	return nil
+	return later, err
 }
 
 // finishJob is finishRead of what a job has read in some groups; it notes what the directory knew nothing of. Other partitions are

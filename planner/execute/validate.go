@@ -20,19 +20,21 @@ const maxValidations = 5
 // something has changed, and is found to be as it was read all the same, it may have been different then: the
 // moment is when it was compared, and the others are asked once more. (An object with the same revision was
 // never different.) Of what had no location the oracle is asked before the partitions, and its answer is the moment.
-func (t *Transaction) validate(ctx context.Context, f *facts, held []object.PartitionID) error {
+// later says that the moment is not the instant of held.
+func (t *Transaction) validate(ctx context.Context, f *facts, held []object.PartitionID) (later bool, err error) {
 	doubt := t.print.InDoubt()
 	if doubt {
-		held = nil
+		held, later = nil, true
 	}
 	for range maxValidations {
 		u := t.print.Unproven(held, doubt)
 		if len(u.Objects)+len(u.Partitions) == 0 {
-			return nil
+			return later, nil
 		}
 		if err := t.compare(ctx, f, &u); err != nil {
-			return err
+			return false, err
 		}
+		later = later || len(u.Fleeting) > 0
 		switch doubted := t.print.InDoubt(); {
 		case len(u.Fleeting) == 0:
 			held, doubt = slices.Concat(held, u.Partitions), false
@@ -42,7 +44,7 @@ func (t *Transaction) validate(ctx context.Context, f *facts, held []object.Part
 			held, doubt = nil, doubted
 		}
 	}
-	return t.compareAtOnce(ctx, f)
+	return true, t.compareAtOnce(ctx, f)
 }
 
 // compare asks partitions what has changed, and compares what may have.
