@@ -37,6 +37,8 @@ type rowLocks struct {
 	// (FOR UPDATE): then it is told where they are lost.
 	grants map[object.PartitionID]command.LockGrant
 	relies bool
+	// lost says that some of objects may not be locked any more.
+	lost bool
 	// unlocking is closed when the locks are gone that an ended statement has not waited for; nil: there are none.
 	unlocking chan struct{}
 }
@@ -180,6 +182,9 @@ func (t *Transaction) owner() object.TransactionID {
 // locked notes that a partition has locked items.
 func (t *Transaction) locked(g group, items []item, mode command.RowLock, grant command.LockGrant) error {
 	for _, i := range g.at {
+		if id := items[i].ID; !t.opts.ReadCommitted && !t.locks.has(id, command.ForShare) {
+			t.print.Locked(id)
+		}
 		t.locks.note(items[i].ID, mode, g.part)
 	}
 	return t.granted(g.part, grant)
@@ -188,7 +193,7 @@ func (t *Transaction) locked(g group, items []item, mode command.RowLock, grant 
 // guarded are partitions in which nothing has changed until a moment at which a grant stood: everything that was
 // read there is locked by it.
 func (t *Transaction) guarded(standing command.LockGrant) (parts []object.PartitionID) {
-	if standing == (command.LockGrant{}) {
+	if standing == (command.LockGrant{}) || t.locks.lost {
 		return nil
 	}
 	for p, grant := range t.locks.grants {
@@ -204,7 +209,10 @@ func (t *Transaction) guarded(standing command.LockGrant) (parts []object.Partit
 func (t *Transaction) granted(p object.PartitionID, grant command.LockGrant) error {
 	before := t.locks.grants[p]
 	t.locks.grants[p] = grant
-	if t.locks.relies && before != (command.LockGrant{}) && before != grant {
+	if before == (command.LockGrant{}) || before == grant {
+		return nil
+	}
+	if t.locks.lost = true; t.locks.relies {
 		return t.LocksLost()
 	}
 	return nil

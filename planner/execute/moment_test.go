@@ -396,6 +396,18 @@ func TestScanIsOfItsInstant(t *testing.T) {
 	}
 }
 
+// TestLostLockGuardsNothing holds that a lock which was lost does not vouch for its row, though the transaction has got others there since.
+func TestLostLockGuardsNothing(t *testing.T) {
+	b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+	tx := b.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	b.must(tx, "UPDATE a SET n = n WHERE id = 3 RETURNING n")
+	b.w.Unlock(tx.ID())
+	b.must(tx, "UPDATE a SET n = n WHERE id = 6")
+	b.run("UPDATE a SET n = 1 WHERE id IN (3, 4)")
+	b.fails(tx, "UPDATE a SET n = n WHERE id = 4 RETURNING n", pgerror.SerializationFailure)
+}
+
 // changeTable gives a table another column.
 func (f *fixture) changeTable(name string) {
 	t := f.w.Catalog().Relation("public", name)

@@ -74,3 +74,26 @@ func TestSchemaIsOfOneState(t *testing.T) {
 		exec("DROP TABLE seen, other")
 	}
 }
+
+// TestStrongerLockIsOfOneState holds that a lock does not vouch for a row that has changed before it was made stronger, by a statement
+// that failed before it read the row.
+func TestStrongerLockIsOfOneState(t *testing.T) {
+	node := harness.Start(t, 1, "--groups", "1").Nodes[0]
+	other, reader := harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0), (3, 0)")
+	for id := 1; id <= 3; id++ {
+		harness.MustExec(t, other, fmt.Sprintf("MOVE seen WHERE id = %d TO PARTITION %[1]d", id))
+	}
+	harness.MustExec(t, reader, "BEGIN; SELECT n FROM seen WHERE id = 1 FOR KEY SHARE; SAVEPOINT s")
+	harness.MustExec(t, other, "BEGIN; UPDATE seen SET n = 1 WHERE id IN (1, 2); COMMIT")
+	harness.MustExec(t, other, "BEGIN; SELECT FROM seen WHERE id = 3 FOR UPDATE")
+	_, err := reader.Exec(harness.Bounded(t), "SELECT FROM seen WHERE id IN (1, 3) FOR UPDATE NOWAIT")
+	if harness.SQLState(err) != "55P03" {
+		t.Fatalf("a row is locked twice: %v", err)
+	}
+	harness.MustExec(t, reader, "ROLLBACK TO s")
+	_, err = reader.Exec(harness.Bounded(t), "UPDATE seen SET n = n WHERE id = 2 RETURNING n")
+	if harness.SQLState(err) != "40001" {
+		t.Errorf("rows from before and after are seen: %v", err)
+	}
+}

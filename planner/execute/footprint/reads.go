@@ -259,6 +259,14 @@ func (f *Footprint) Unproven(held []object.PartitionID, doubt bool) (u Unproven)
 	return u
 }
 
+// Locked notes that an object was locked. If it was read before it may have changed until then, and is due: the statement may fail
+// before it reads it again.
+func (f *Footprint) Locked(id object.ID) {
+	if o := f.objects[id]; o != nil && o.in != nil && o.in.partition != 0 {
+		o.in.objectDue(o)
+	}
+}
+
 // Guarded reports whether all that was read in a partition is few objects, which are all locked.
 func (f *Footprint) Guarded(p object.PartitionID, locked func(object.ID) bool) bool {
 	in := f.in[p]
