@@ -48,9 +48,10 @@ func (t *Transaction) Import(s *KeptSnapshot) {
 }
 
 // takeSnapshot takes the snapshot, if the transaction is to read one: it cannot write any
-// more, and has not read anything yet.
+// more, and has not begun to read.
 func (t *Transaction) takeSnapshot(ctx context.Context) error {
-	if !t.readsOnly || t.opts.ReadCommitted || !t.Empty() {
+	t.readsNewest = t.readsNewest || !t.readsOnly
+	if t.readsNewest || t.opts.ReadCommitted || !t.Empty() {
 		return nil
 	}
 	kept, err := t.x.keepSnapshot(ctx)

@@ -65,6 +65,8 @@ type Transaction struct {
 	// statement on.
 	readsOnly bool
 	snapshot  *KeptSnapshot
+	// readsNewest says that a statement has begun without one. As a cursor it may read only later.
+	readsNewest bool
 
 	locks    rowLocks
 	lockTime time.Duration // of its last statement

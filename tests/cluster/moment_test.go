@@ -97,3 +97,22 @@ func TestStrongerLockIsOfOneState(t *testing.T) {
 		t.Errorf("rows from before and after are seen: %v", err)
 	}
 }
+
+// TestLateReadOnlyIsOfOneState holds that a transaction which becomes READ ONLY does not read a snapshot beside a cursor that it has
+// declared before, and that reads another state.
+func TestLateReadOnlyIsOfOneState(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	other, reader := harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
+	harness.MustExec(t, reader, "BEGIN; DECLARE c CURSOR FOR VALUES (7), (7) UNION ALL SELECT n FROM seen WHERE id = 2")
+	harness.MustExec(t, reader, "SET TRANSACTION READ ONLY")
+	var first, second int
+	if err := reader.QueryRow(harness.Bounded(t), "SELECT n FROM seen WHERE id = 1").Scan(&first); err != nil {
+		t.Fatal(err)
+	}
+	harness.MustExec(t, other, "UPDATE seen SET n = 1")
+	err := reader.QueryRow(harness.Bounded(t), "FETCH ABSOLUTE 3 FROM c").Scan(&second)
+	if harness.SQLState(err) != "40001" && (err != nil || first != second) {
+		t.Errorf("%d and %d are seen: %v", first, second, err)
+	}
+}
