@@ -40,10 +40,10 @@ func newHolder() uint64 { return 1 + rand.Uint64N(manyHolders-1) }
 type block struct {
 	lock chan struct{} // holds one token while unlocked
 	catalog.Block
-	version uint64 // of the definition that the values are by
-	size    int64
-	epoch   uint64
-	until   time.Time // of the lease
+	of    catalog.Sequence // the definition that the values are by
+	size  int64
+	epoch uint64
+	until time.Time // of the lease
 }
 
 func (s *sequences) block(id object.OID) *block {
@@ -73,8 +73,8 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 	defer func() { b.lock <- struct{}{} }()
 	for range maxPrepares {
 		if d := c.Catalog().Definitions[id]; d != nil && d.Sequence != nil {
-			if b.version != d.Version {
-				b.Block, b.version = catalog.Block{}, d.Version
+			if !b.of.SameValues(d.Sequence) {
+				b.Block, b.of = catalog.Block{}, *d.Sequence
 			}
 			if stale, err := fn(d, b); err != nil || !stale {
 				return err

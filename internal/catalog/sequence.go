@@ -34,6 +34,11 @@ func NewSequence(t datum.Type) *Sequence {
 	return &Sequence{Type: t, Start: 1, Increment: 1, Min: 1, Max: MaxOf(t), Cache: 1, First: 1}
 }
 
+// SameValues reports whether values that were taken by one definition of a sequence are right by another.
+func (s *Sequence) SameValues(o *Sequence) bool {
+	return s.State == o.State && s.Increment == o.Increment && s.Min == o.Min && s.Max == o.Max && s.Cycle == o.Cycle
+}
+
 // MaxOf is the greatest value of an integer type.
 func MaxOf(t datum.Type) int64 {
 	switch {

@@ -1,0 +1,20 @@
+-- What migrations do to a sequence leaves no gap, unless it changes which values there are.
+CREATE TABLE member (id serial PRIMARY KEY, name text);
+INSERT INTO member (name) VALUES ('first') RETURNING id;
+ALTER SEQUENCE member_id_seq RENAME TO member_no;
+INSERT INTO member (name) VALUES ('renamed') RETURNING id;
+ALTER SEQUENCE member_no OWNED BY NONE;
+INSERT INTO member (name) VALUES ('free') RETURNING id;
+BEGIN;
+ALTER SEQUENCE member_no OWNED BY member.id START 5;
+INSERT INTO member (name) VALUES ('owned') RETURNING id;
+COMMIT;
+SELECT last_value FROM member_no;
+CREATE SCHEMA club;
+ALTER TABLE member SET SCHEMA club;
+INSERT INTO club.member (name) VALUES ('moved') RETURNING id;
+ALTER SEQUENCE club.member_no RESTART 100;
+INSERT INTO club.member (name) VALUES ('restarted') RETURNING id;
+TRUNCATE club.member RESTART IDENTITY;
+INSERT INTO club.member (name) VALUES ('emptied') RETURNING id;
+DROP SCHEMA club CASCADE;
