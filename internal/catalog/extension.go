@@ -13,6 +13,8 @@ type Extension struct{ Name, Version, About string }
 func Extensions() []Extension {
 	return []Extension{
 		{"plpgsql", "1.0", "PL/pgSQL procedural language"},
+		{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
+		{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
 		{citext, "1.6", "data type for case-insensitive character strings"},
 		{StatementsExtension, "1.10", "track planning and execution statistics of all SQL statements executed"},
 		{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},

@@ -55,3 +55,17 @@ BEGIN;
 CREATE EXTENSION IF NOT EXISTS pg_trgm;
 ALTER EXTENSION pg_trgm UPDATE;
 ROLLBACK;
+-- Columns of plain types in indexes of the methods gin and gist.
+CREATE EXTENSION btree_gin;
+CREATE EXTENSION IF NOT EXISTS btree_gist;
+SELECT extname, extversion, obj_description(oid, 'pg_extension') FROM pg_extension WHERE extname LIKE 'btree%' ORDER BY 1;
+CREATE TABLE visit (site text, no int, tags jsonb);
+SET client_min_messages = warning;
+CREATE INDEX visit_tags ON visit USING gin (site, tags jsonb_path_ops);
+CREATE INDEX visit_no ON visit USING gist (site, no);
+RESET client_min_messages;
+INSERT INTO visit VALUES ('a', 1, '["x"]'), ('a', 2, '["y"]'), ('b', 3, '["x"]');
+SELECT no FROM visit WHERE site = 'a' AND tags @> '["x"]';
+SELECT pg_get_indexdef('visit_tags'::regclass), pg_get_indexdef('visit_no'::regclass);
+DROP TABLE visit;
+DROP EXTENSION btree_gin, btree_gist;
