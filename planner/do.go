@@ -72,10 +72,13 @@ func (s *Session) doStep(ctx context.Context, step *ast.BlockStep) error {
 	switch {
 	case step.Block != nil:
 		return s.doBlock(ctx, step.Block)
-	case step.Raise != nil && step.Raise.Severity == "ERROR":
-		return pgerror.New("P0001", "%s", step.Raise.Message)
 	case step.Raise != nil:
-		s.notice(step.Raise.Severity, pgerror.SuccessfulCompletion, step.Raise.Message)
+		x := step.Raise
+		e := pgerror.Error{Code: x.Code, Message: x.Message, Detail: x.Detail, Hint: x.Hint}
+		if x.Severity == "ERROR" {
+			return &e
+		}
+		s.tell(x.Severity, e)
 		return nil
 	case step.Branches == nil:
 		_, err := s.doSQL(ctx, step.SQL)

@@ -27,10 +27,10 @@ type Branch struct {
 	Steps     []BlockStep
 }
 
-// Raise is RAISE with a text.
+// Raise is RAISE with constant texts.
 type Raise struct {
-	Severity string // ERROR, WARNING, NOTICE, ...
-	Message  string
+	Severity                    string // ERROR, WARNING, NOTICE, ...
+	Code, Message, Detail, Hint string
 }
 
 // Handler is what WHEN ... THEN does after errors of some SQLSTATEs.

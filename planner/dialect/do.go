@@ -264,23 +264,6 @@ func (r *blockReader) branches() (list []ast.Branch, err error) {
 	return list, r.semicolon()
 }
 
-// raise reads what follows RAISE.
-func (r *blockReader) raise() (*ast.Raise, error) {
-	x := &ast.Raise{Severity: "ERROR"}
-	for _, level := range [...]string{"debug", "log", "info", "notice", "warning", "exception"} {
-		if r.take(level) && level != "exception" {
-			x.Severity = strings.ToUpper(level)
-		}
-	}
-	t := r.tok()
-	if t.kind != kindString || !r.toks[r.i+1].symbol(";") || strings.Contains(strings.ReplaceAll(t.text, "%%", ""), "%") {
-		return nil, pgerror.NotSupported("RAISE with more than a text in DO")
-	}
-	x.Message = strings.ReplaceAll(t.text, "%%", "%")
-	r.i++
-	return x, r.semicolon()
-}
-
 // conditions are the names of errors, as far as blocks have been seen to expect them.
 var conditions = map[string]string{
 	"others": "", "duplicate_object": "42710", "duplicate_table": "42P07", "duplicate_column": "42701", "duplicate_schema": "42P06",

@@ -1,0 +1,83 @@
+package dialect
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+)
+
+// raise reads what follows RAISE: [level] ['text'] [USING option = 'text', ...].
+func (r *blockReader) raise() (*ast.Raise, error) {
+	x := &ast.Raise{Severity: "ERROR"}
+	for _, level := range [...]string{"debug", "log", "info", "notice", "warning", "exception"} {
+		if r.take(level) && level != "exception" {
+			x.Severity = strings.ToUpper(level)
+		}
+	}
+	given := map[string]string{}
+	if t := r.tok(); t.kind == kindString && !strings.Contains(strings.ReplaceAll(t.text, "%%", ""), "%") {
+		given["message"] = strings.ReplaceAll(t.text, "%%", "%")
+		r.i++
+	}
+	if r.take("using") {
+		if err := r.raiseOptions(given); err != nil {
+			return nil, err
+		}
+	}
+	if len(given) == 0 || !r.tok().symbol(";") {
+		return nil, errComputedRaise()
+	}
+	condition, named := given["errcode"]
+	switch x.Code = conditions[condition]; {
+	case isSQLState(condition):
+		x.Code = condition
+	case named && x.Code == "":
+		return nil, pgerror.New(pgerror.UndefinedObject, "unrecognized exception condition \"%s\"", condition)
+	}
+	if x.Severity == "ERROR" && (x.Code == "" || x.Code == pgerror.SuccessfulCompletion) {
+		x.Code = conditions["raise_exception"]
+	}
+	x.Code = cmp.Or(x.Code, pgerror.SuccessfulCompletion)
+	if _, ok := given["message"]; !ok {
+		given["message"] = cmp.Or(condition, x.Code)
+	}
+	x.Message, x.Detail, x.Hint = given["message"], given["detail"], given["hint"]
+	return x, r.semicolon()
+}
+
+// raiseOptions reads what follows USING, and adds it to what is given.
+func (r *blockReader) raiseOptions(given map[string]string) error {
+	for {
+		name := strings.ToLower(r.text(r.tok()))
+		if !r.take("errcode") && !r.take("message") && !r.take("detail") && !r.take("hint") {
+			if err := r.refuse("column", "constraint", "datatype", "table", "schema"); err != nil {
+				return err
+			}
+			return r.syntaxError()
+		}
+		if !r.tok().symbol("=") && !r.tok().symbol(":=") {
+			return r.syntaxError()
+		}
+		if r.i++; r.tok().kind != kindString {
+			return errComputedRaise()
+		}
+		if _, twice := given[name]; twice {
+			return pgerror.New(pgerror.SyntaxError, "RAISE option already specified: %s", strings.ToUpper(name))
+		}
+		given[name] = r.tok().text
+		if r.i++; !r.tok().symbol(",") {
+			return nil
+		}
+		r.i++
+	}
+}
+
+func errComputedRaise() error {
+	return pgerror.NotSupported("RAISE with more than constant texts in DO")
+}
+
+func isSQLState(s string) bool {
+	return len(s) == 5 && strings.Trim(s, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
+}
