@@ -156,7 +156,7 @@ func (p *Plan) ReadsAndWrites() bool {
 		return !p.simple(r.Stage) && p.LockOf(r.Stage) != nil && p.ReadsSeveral()
 	case *Insert:
 		_, reads := ScanOf(r.Source)
-		return reads || r.Updates != nil || len(p.Subqueries) > 0 && len(p.Scans(r.Source)) > 0
+		return reads || r.Updates != nil || len(p.Subqueries)+len(p.Shared) > 0 && len(p.Scans(r.Source)) > 0
 	case *ModifyRows:
 		return true
 	case *Modify:

@@ -1,0 +1,29 @@
+package execute_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// TestInsertOfSharedRows holds that an INSERT is one instant with what it reads by a query of WITH that is computed once.
+func TestInsertOfSharedRows(t *testing.T) {
+	for _, sql := range []string{
+		"WITH s AS MATERIALIZED (SELECT n FROM a WHERE id = 1) INSERT INTO a SELECT 50, n FROM s",
+		"WITH s AS (SELECT n FROM a WHERE id = 1) INSERT INTO a SELECT 50, n FROM s UNION SELECT 50, n FROM s",
+	} {
+		both(t, func(t *testing.T, b *bank) {
+			var changed atomic.Bool
+			b.w.SetHook(func(step string, _ object.PartitionID) error {
+				if (step == "write" || step == "transact") && !changed.Swap(true) {
+					b.must(nil, "UPDATE a SET n = 1 WHERE id = 1")
+					b.want(nil, "SELECT n FROM a WHERE id = 50", "")
+				}
+				return nil
+			})
+			b.must(nil, sql)
+			b.want(nil, "SELECT n FROM a WHERE id = 50", "1")
+		})
+	}
+}
