@@ -5,7 +5,25 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute"
 )
+
+// TestLockingQueryIsOfOneState holds that FOR UPDATE outside of a transaction returns all that another one has written, or nothing of it.
+func TestLockingQueryIsOfOneState(t *testing.T) {
+	both(t, func(t *testing.T, b *bank) {
+		other := b.x.Begin(execute.TransactionOptions{})
+		b.must(other, "UPDATE a SET n = 90 WHERE id = 1")
+		b.must(other, "INSERT INTO a VALUES (50, 10)")
+		var committed atomic.Bool
+		b.w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "lock" && !committed.Swap(true) {
+				b.commit(other)
+			}
+			return nil
+		})
+		b.want(nil, "SELECT id, n FROM a ORDER BY id FOR UPDATE", "1,90 2,100 3,100 4,100 5,100 6,100 50,10")
+	})
+}
 
 // TestInsertOfSharedRows holds that an INSERT is one instant with what it reads by a query of WITH that is computed once.
 func TestInsertOfSharedRows(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 //
 // Objects that are named by their keys are locked where they live, in their order and
 // no more than a LIMIT wants; each is returned as the lock found it. Key ranges are
-// searched first. In a transaction they are searched again after objects were locked,
+// searched first. They are searched again after objects were locked,
 // until all that is found is locked: then the ranges count as read, and nothing can come
 // between. With SKIP LOCKED they do not count as read: what a transaction has left
 // out it does not know, and it is not to fail for what others make of it.
@@ -152,7 +152,7 @@ func (r *lockingRows) fill(ctx context.Context) (err error) {
 	}
 	r.tx.relyOn(r.s.Lock)
 	switch {
-	case r.objects.Spans != nil && r.e.tx != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
+	case r.objects.Spans != nil && r.from == nil && r.s.Lock.Wait != command.LockSkips:
 		return r.confirm(ctx)
 	case r.objects.Spans != nil:
 		return r.search(ctx)
@@ -413,7 +413,7 @@ func (r *lockingRows) candidate(row []datum.Datum) (lockCandidate, error) {
 }
 
 // confirm searches key ranges and locks what it finds, until all that it finds is
-// locked already; READ COMMITTED no more than maxSearches times.
+// locked already; READ COMMITTED, and a statement outside of a transaction, no more than maxSearches times.
 func (r *lockingRows) confirm(ctx context.Context) error {
 	wait := waiter{patience: r.e.x.cfg.Patience, rand: r.e.x.cfg.Rand}
 	for round := 0; ; round++ {
@@ -423,6 +423,9 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 		missing, err := r.confirmOnce(ctx)
 		if err != nil || missing == nil {
 			return err
+		}
+		if r.e.tx == nil && round >= maxSearches { // the rows are of one instant, and their locks would be given up at once
+			return nil
 		}
 		if r.tx.opts.ReadCommitted && round >= maxSearches {
 			r.forget()
@@ -477,7 +480,7 @@ func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err
 			return nil, err
 		}
 	}
-	if missing != nil {
+	if missing != nil || r.e.tx == nil {
 		return missing, nil
 	}
 	return nil, scan.adopt(ctx, true)
