@@ -56,6 +56,9 @@ func (t *Transaction) awaitingLocks(ctx context.Context, commit func(context.Con
 }
 
 func (t *Transaction) commit(ctx context.Context) error {
+	if t.locks.upholds && t.locks.lost {
+		return t.LocksLost()
+	}
 	t.locks.awaitUnlocked()
 	objects := t.print.Objects()
 	if t.opts.ReadCommitted {

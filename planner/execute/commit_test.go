@@ -1,12 +1,58 @@
 package execute_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute"
 )
+
+// TestParentWithLostLock holds that READ COMMITTED does not delete a parent that has got a child while its lock was lost.
+func TestParentWithLostLock(t *testing.T) {
+	for _, key := range []string{"", "ON DELETE CASCADE", "ON DELETE SET NULL"} {
+		for _, goesOn := range []bool{false, true} {
+			b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+			b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a " + key + ")")
+			tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+			b.must(tx, "DELETE FROM a WHERE id = 1")
+			b.w.Unlock(tx.ID())
+			b.must(nil, "INSERT INTO child VALUES (1, 1)")
+			if goesOn { // with other locks in that partition
+				b.must(tx, "UPDATE a SET n = 0 WHERE id = 4")
+			}
+			if err := tx.Commit(context.Background()); code(err) != pgerror.SerializationFailure {
+				t.Errorf("%q, %v: COMMIT leaves an orphan: %v", key, goesOn, err)
+			}
+		}
+	}
+}
+
+// TestParentWithoutLocks is the same of a transaction that has given up its locks to be executed again, and goes on because that failed.
+func TestParentWithoutLocks(t *testing.T) {
+	b := newBank(t, "hash")
+	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
+	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	b.must(tx, "DELETE FROM a WHERE id = 1")
+	tx.Unlock()
+	b.must(nil, "INSERT INTO child VALUES (1, 1)")
+	b.commitFails(tx, pgerror.SerializationFailure)
+}
+
+// TestChildWithLostLock holds that a child is not committed behind the back of READ COMMITTED, which has deleted its parent and
+// does not look for children again.
+func TestChildWithLostLock(t *testing.T) {
+	b := newBank(t, "hash")
+	b.run("CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES a)")
+	inserts, deletes := b.x.Begin(execute.TransactionOptions{}), b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	b.must(inserts, "INSERT INTO child VALUES (1, 1)")
+	b.w.Unlock(inserts.ID())
+	b.must(deletes, "DELETE FROM a WHERE id = 1")
+	b.commitFails(inserts, pgerror.SerializationFailure)
+	b.commit(deletes)
+}
 
 // TestLockingQueryIsOfOneState holds that FOR UPDATE outside of a transaction returns all that another one has written, or nothing of it.
 func TestLockingQueryIsOfOneState(t *testing.T) {

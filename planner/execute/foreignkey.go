@@ -149,6 +149,7 @@ func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 		}
 		wanted = append(wanted, ids[i])
 	}
+	e.tx.locks.upholds = e.tx.locks.upholds || len(wanted) > 0
 	there, err := e.find(ctx, p.in, nil, wanted, command.ForKeyShare)
 	if err != nil {
 		return -1, err
@@ -344,6 +345,7 @@ func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Ex
 
 // followParent does what a foreign key says of the rows that refer to one key.
 func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey) error {
+	e.tx.locks.upholds = e.tx.locks.upholds || e.tx.opts.ReadCommitted
 	sub := e.step(ctx, e.tx)
 	defer sub.Close()
 	sub.env.Params = slices.Concat(lost.old, lost.new)

@@ -37,6 +37,9 @@ type rowLocks struct {
 	// (FOR UPDATE): then it is told where they are lost.
 	grants map[object.PartitionID]command.LockGrant
 	relies bool
+	// upholds says that a foreign key rests on them. READ COMMITTED looks for the children of a parent once, under its lock, and
+	// whoever writes a child has to keep it from that. COMMIT fails where they were lost.
+	upholds bool
 	// lost says that some of objects may not be locked any more.
 	lost bool
 	// unlocking is closed when the locks are gone that an ended statement has not waited for; nil: there are none.
@@ -235,10 +238,10 @@ func (t *Transaction) relyOn(lock *plan.Lock) {
 // something beside the database: it has to hear where they are lost, if only for a moment.
 func (t *Transaction) ReliesOnLocks() bool { return t.locks.relies }
 
-// relying adds to what is committed which locks the client relies on, also in partitions that
+// relying adds to what is committed which locks the client or a foreign key relies on, also in partitions that
 // have no other part in it.
 func (t *Transaction) relying(shares []command.Share) []command.Share {
-	if !t.locks.relies {
+	if !t.locks.relies && !t.locks.upholds {
 		return shares
 	}
 	for p, grant := range t.locks.grants {

@@ -122,7 +122,7 @@ func (t *Transaction) Unlock() {
 	if !t.locks.owner.IsZero() {
 		t.x.deps.Partitions.Unlock(t.locks.owner)
 		t.x.uses.Leave(t.locks.owner)
-		t.locks = rowLocks{savepoints: make([]int, len(t.locks.savepoints)), relies: t.locks.relies}
+		t.locks = rowLocks{savepoints: make([]int, len(t.locks.savepoints)), relies: t.locks.relies, upholds: t.locks.upholds, lost: true}
 	}
 }
 
