@@ -2,6 +2,7 @@ package execute_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -52,6 +53,21 @@ func TestChildWithLostLock(t *testing.T) {
 	b.must(deletes, "DELETE FROM a WHERE id = 1")
 	b.commitFails(inserts, pgerror.SerializationFailure)
 	b.commit(deletes)
+}
+
+// TestFoundRowsAreLockedWhereTheyLive holds that a search does not lock a row where the node's cache has it: another Raft group knows
+// nothing of that lock, and would let a deleted parent get children.
+func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
+	b := newBank(t, "hash")
+	b.run("UPDATE a SET n = 7 WHERE id = 1")
+	b.move(1)
+	b.w.SetCached(b.id(1), object.Location{})
+	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	defer tx.Rollback()
+	b.must(tx, "DELETE FROM a WHERE n = 7")
+	if held, lives := b.w.Held(), b.w.Where(b.id(1))[0]; len(held) != 1 || held[0].Partition != lives {
+		t.Errorf("it lives in partition %d; locks: %q", lives, fmt.Sprint(held))
+	}
 }
 
 // TestLockingQueryIsOfOneState holds that FOR UPDATE outside of a transaction returns all that another one has written, or nothing of it.

@@ -266,22 +266,26 @@ func (w *writing) evaluateLocking(ctx context.Context, g group, e *command.Evalu
 	return answers, w.tx.locked(g, w.items, mode, got.Grant)
 }
 
-// lockFound locks what a search has found to be written. again says that it was not locked
+// lockFound locks what a search has found to be written, where it was found: the cache may not know. again says that it was not locked
 // while it was searched for: it may have changed, and is to be looked at once more.
 func (w *writing) lockFound(ctx context.Context, answers []computed) (again bool, err error) {
-	mode := w.cmd.Kind.WriteLock()
-	var missing []object.ID
+	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
+	missing := job{tx: w.tx}
 	for i := range answers {
+		part := answers[i].group.part
 		for n := range answers[i].got.Effects {
-			if e := &answers[i].got.Effects[n]; e.Kind != command.EffectNone && !w.tx.locks.has(e.ID, mode) {
-				missing = append(missing, e.ID)
+			if e := &answers[i].got.Effects[n]; e.Kind != command.EffectNone && (!locks.has(e.ID, mode) || locks.objects[e.ID].in != part) {
+				missing.items = append(missing.items, item{Target: command.Target{ID: e.ID}, part: part})
 			}
 		}
 	}
-	if len(missing) == 0 || w.tx.locksNoMore(len(missing)) {
+	if len(missing.items) == 0 || w.tx.locksNoMore(len(missing.items)) {
 		return false, nil
 	}
-	_, err = w.tx.lockIDs(ctx, w.f, w.table, missing, mode, command.LockWaits)
+	groups, err := missing.groups(ctx, nil, maxLockTargets)
+	if err == nil {
+		_, err = missing.lockGroups(ctx, groups, mode, command.LockWaits)
+	}
 	return true, err
 }
 
