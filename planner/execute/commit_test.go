@@ -70,6 +70,23 @@ func TestFoundRowsAreLockedWhereTheyLive(t *testing.T) {
 	}
 }
 
+// TestColumnsBehindManyChanges holds that what was used of a row is not forgotten when a search writes it without a lock, and its
+// partition has had too many changes to name them.
+func TestColumnsBehindManyChanges(t *testing.T) {
+	b := newBank(t, "chosen") // row n lives in partition n % 3 + 1
+	b.run("CREATE TABLE busy (id int PRIMARY KEY) WITH (placement = 'chosen')")
+	b.run("CREATE TABLE large (id int PRIMARY KEY) WITH (placement = 'chosen')")
+	b.run("ALTER TABLE a ADD COLUMN x int")
+	tx := b.x.Begin(execute.TransactionOptions{})
+	defer tx.Rollback()
+	b.must(tx, fmt.Sprintf("INSERT INTO large SELECT 3 * g FROM generate_series(1, %d) AS g", execute.MaxLocks))
+	b.want(tx, "SELECT n FROM a WHERE id = 1", "100")
+	b.must(tx, "SELECT n FROM a WHERE id > 50")
+	b.run("UPDATE a SET n = n + 10 WHERE id = 1")
+	b.run("INSERT INTO busy SELECT 3 * g + 1 FROM generate_series(1, 100) AS g")
+	b.fails(tx, "UPDATE a SET n = 101 WHERE id < 2", pgerror.SerializationFailure)
+}
+
 // TestLockingQueryIsOfOneState holds that FOR UPDATE outside of a transaction returns all that another one has written, or nothing of it.
 func TestLockingQueryIsOfOneState(t *testing.T) {
 	both(t, func(t *testing.T, b *bank) {

@@ -134,6 +134,11 @@ func (f *Footprint) Told(p object.PartitionID, changes *command.Changes) {
 	} else {
 		in.since, in.lost = min(in.since, changes.Index), in.lost || changes.All
 	}
+	if changes.All { // Read must not take them for compared
+		for _, o := range in.objects {
+			in.objectDue(o)
+		}
+	}
 	for _, id := range changes.Objects {
 		f.changed(in, id)
 	}
