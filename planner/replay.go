@@ -136,6 +136,9 @@ func failure(err error) string {
 	if err == nil {
 		return ""
 	}
+	if e := pgerror.As(err); e != nil {
+		return e.Error() + e.Detail // which names the key
+	}
 	return err.Error()
 }
 

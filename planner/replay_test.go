@@ -172,3 +172,16 @@ func TestReplayCounts(t *testing.T) {
 	}
 	t.Logf("%d of %d", sum, 2*clients*rounds)
 }
+
+// TestReplayComparesDetails holds that a transaction does not go on where its error would be about another key than its client was told.
+func TestReplayComparesDetails(t *testing.T) {
+	b := newBackend(t, memory.New(1), Config{})
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	_ = main.query(t.Context(), "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (1), (2)")
+	main.do(t, "ROLLBACK TO a; INSERT INTO t VALUES (3)")
+	other.do(t, "UPDATE t SET id = 2")
+	if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure {
+		t.Errorf("COMMIT: %v", err)
+	}
+}
