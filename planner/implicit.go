@@ -48,6 +48,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	}
 	// Who has advisory locks waits as a transaction that others know by its name: they may wait for these locks.
 	alone := s.alone && s.tx.work == nil && s.tx.block != explicit && !s.advisory.any()
+	s.tx.inStep = false
 	switch part := partOf(p); {
 	case part == byItself:
 		e, err = s.executeApart(ctx, p, params, settings)
@@ -65,6 +66,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	if execute.ChangesSchema(p.Root) {
 		s.fix() // nobody else can have what it has claimed until the transaction ends
 	}
+	s.tx.inStep = true
 	e, err = x.Start(ctx, p, params, settings, s.join())
 	return e, true, err
 }

@@ -44,7 +44,7 @@ func checkNotification(e notify.Event) error {
 	return nil
 }
 
-// notify is pg_notify.
+// notify is pg_notify. A statement that uses no table is not executed again with its transaction: what it says is a step by itself.
 func (s *Session) notify(channel, payload string) error {
 	if s.backend.deps.Channels == nil {
 		return pgerror.NotSupported("function pg_notify here")
@@ -53,7 +53,11 @@ func (s *Session) notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
-	return s.join().Events().Add(s.ctx, event)
+	add := func(t *execute.Transaction) error { return t.Events().Add(s.ctx, event) }
+	if s.tx.inStep {
+		return add(s.join())
+	}
+	return s.perform(add)
 }
 
 // announce does what a transaction that is committed has said of channels.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/memory"
@@ -183,5 +184,37 @@ func TestReplayComparesDetails(t *testing.T) {
 	other.do(t, "UPDATE t SET id = 2")
 	if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("COMMIT: %v", err)
+	}
+}
+
+// oneNode is the transport of a node without others.
+type oneNode struct{ notify.Transport }
+
+func (oneNode) Node() object.NodeID { return "one" }
+
+func (oneNode) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
+
+// TestReplayNotifies holds that a transaction which is executed again says on channels what it has said, once.
+func TestReplayNotifies(t *testing.T) {
+	channels, err := notify.New(notify.Config{Transport: oneNode{}, End: func(uint32, *pgerror.Error) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer channels.Close()
+	b := newBackend(t, memory.New(3), Config{})
+	b.deps.Channels = channels
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
+	defer listener.Close()
+	listener.Listen("c")
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+	main.do(t, `BEGIN; NOTIFY c, 'a'; SELECT pg_notify('c', 'b'); SELECT pg_notify('c', n::text) FROM t WHERE id = 1;
+		SAVEPOINT s; SELECT pg_notify('c', 'taken back'); ROLLBACK TO s; UPDATE t SET n = 1 WHERE id = 2`)
+	other.do(t, "UPDATE t SET n = 7 WHERE id = 1")
+	main.do(t, "COMMIT")
+	var heard []string
+	listener.Take(func(n notify.Notification) { heard = append(heard, n.Payload) })
+	if got := strings.Join(heard, " "); got != "a b 7" {
+		t.Errorf("heard %q", got)
 	}
 }

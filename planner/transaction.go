@@ -51,6 +51,7 @@ type transaction struct {
 	replays    int
 	replaying  bool // the client hears nothing
 	fixed      bool
+	inStep     bool // the last statement that was started is a step
 
 	exported []string // snapshots
 }
