@@ -124,3 +124,29 @@ func TestInsertOfSharedRows(t *testing.T) {
 		})
 	}
 }
+
+// TestCascadeFindsRekeyedChild holds that READ COMMITTED does not give up on a child that gets another key each time before it is locked.
+func TestCascadeFindsRekeyedChild(t *testing.T) {
+	b := newBank(t, "hash")
+	b.run("CREATE TABLE child (parent int REFERENCES a ON UPDATE CASCADE, k int, PRIMARY KEY (parent, k))")
+	b.run("INSERT INTO child VALUES (1, 0)")
+	var searched, busy atomic.Bool
+	left := 5
+	b.w.SetHook(func(step string, _ object.PartitionID) error {
+		switch {
+		case busy.Load():
+		case step == "snapshot":
+			searched.Store(true)
+		case step == "lock" && searched.Swap(false) && left > 0:
+			busy.Store(true)
+			b.must(nil, "UPDATE child SET k = k + 1")
+			left--
+			busy.Store(false)
+		}
+		return nil
+	})
+	tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+	b.must(tx, "UPDATE a SET id = 70 WHERE id = 1")
+	b.commit(tx)
+	b.want(nil, "SELECT parent FROM child", "70")
+}

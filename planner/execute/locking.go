@@ -427,7 +427,7 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 		if r.e.tx == nil && round >= maxSearches { // the rows are of one instant, and their locks would be given up at once
 			return nil
 		}
-		if r.tx.opts.ReadCommitted && round >= maxSearches {
+		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.cascades { // a foreign key must reach all rows
 			r.forget()
 			return r.search(ctx)
 		}
