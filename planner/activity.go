@@ -208,6 +208,9 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	if s.backend.deps.Peers == nil {
 		return false, pgerror.NotSupported("signals to sessions here")
 	}
+	if err := s.once(); err != nil {
+		return false, err
+	}
 	list, err := s.listActivity()
 	if err != nil {
 		return false, err

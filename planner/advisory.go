@@ -36,7 +36,9 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	}
 	ofTransaction := strings.Contains(function, "_xact_")
 	if !ofTransaction {
-		s.fix()
+		if err := s.once(); err != nil {
+			return datum.Datum{}, err
+		}
 	}
 	lock := advisory.Lock{Mode: advisory.Exclusive, Key: keyOfLock(args)}
 	lock.Key.Database = s.database

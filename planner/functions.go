@@ -39,7 +39,9 @@ func (s *Session) currentSetting(name string) (string, bool) {
 func (s *Session) setConfig(name, value string, local bool) (string, error) {
 	_, key := settings.Find(name)
 	if s.tx.work != nil {
-		s.fix() // what came before would be executed again with the new value
+		if err := s.once(); err != nil { // what came before would be executed again with the new value
+			return "", err
+		}
 	}
 	if err := s.set(name, value, local); err != nil {
 		return "", err

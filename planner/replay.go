@@ -148,6 +148,16 @@ func (s *Session) fix() {
 	s.tx.held.Release()
 }
 
+// once is fix for a function that a replay must not call: its effect would stay, and the client would not know of it.
+// A statement may come to it only then, by rows that have changed.
+func (s *Session) once() error {
+	if s.tx.replaying {
+		return errToldOtherwise
+	}
+	s.fix()
+	return nil
+}
+
 // conflicts reports whether an error is 40001.
 func conflicts(err error) bool {
 	e := pgerror.As(err)

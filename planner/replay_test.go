@@ -218,3 +218,37 @@ func TestReplayNotifies(t *testing.T) {
 		t.Errorf("heard %q", got)
 	}
 }
+
+// TestReplayCallsNothingThatLasts has a statement come to a function only when it is executed again.
+func TestReplayCallsNothingThatLasts(t *testing.T) {
+	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
+		t.Run(call, func(t *testing.T) {
+			b := newBackend(t, memory.New(1), Config{})
+			main, other := connect(t, b, nil), connect(t, b, nil)
+			main.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE SEQUENCE s")
+			main.do(t, "SELECT nextval('s')")
+			main.do(t, "BEGIN; SELECT FROM t WHERE id = 1 AND CASE WHEN n > 0 THEN "+call+" IS NULL ELSE false END; UPDATE t SET n = 1 WHERE id = 2")
+			other.do(t, "UPDATE t SET n = 7 WHERE id = 1")
+			if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure {
+				t.Errorf("COMMIT: %v", err)
+			}
+			if out := main.do(t, "SELECT nextval('s') < 50 AND current_setting('my.n', true) IS NULL"); !strings.Contains(out, "\nt\n") {
+				t.Errorf("it has taken effect: %s", out)
+			}
+		})
+	}
+}
+
+// TestReplayKeepsLastValue holds that lastval is what the client was told last, though an earlier statement has drawn again.
+func TestReplayKeepsLastValue(t *testing.T) {
+	b := newBackend(t, memory.New(1), Config{})
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
+	main.do(t, "BEGIN; SELECT n FROM t WHERE id = 0 AND _revision > 0; INSERT INTO t (n) VALUES (0)")
+	told := main.do(t, "SELECT nextval('t_id_seq') AS v")
+	other.do(t, "UPDATE t SET n = n WHERE id = 0")
+	main.do(t, "COMMIT")
+	if got := main.do(t, "SELECT lastval() AS v"); got != told {
+		t.Errorf("nextval: %slastval: %s", told, got)
+	}
+}

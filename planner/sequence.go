@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -16,6 +17,19 @@ import (
 func (s *Session) generated(seq object.OID, value int64) {
 	s.lastSequence = seq
 	s.keepValue(seq, value)
+}
+
+// drawn is generated for nextval. A statement that uses no table is not executed again with its transaction, but those
+// before it are, and draw anew: its value is a step by itself, so that currval and lastval still tell it.
+func (s *Session) drawn(seq object.OID, value int64) error {
+	if s.tx.work == nil || s.tx.inStep {
+		s.generated(seq, value)
+		return nil
+	}
+	return s.perform(func(*execute.Transaction) error {
+		s.generated(seq, value)
+		return nil
+	})
 }
 
 // keepValue makes a value the one that currval tells.
@@ -29,7 +43,9 @@ func (s *Session) keepValue(seq object.OID, value int64) {
 // sequence serves nextval, currval and lastval.
 func (s *Session) sequence(function, name string) (int64, error) {
 	if function != "nextval" {
-		s.fix() // executed again, the transaction would draw other values than the client was told
+		if err := s.once(); err != nil { // executed again, the transaction would draw other values than the client was told
+			return 0, err
+		}
 	}
 	if function == "lastval" {
 		return s.lastVal()
@@ -51,10 +67,10 @@ func (s *Session) sequence(function, name string) (int64, error) {
 			return 0, err
 		}
 		v, err := s.backend.deps.Executor.NextValue(s.ctx, s.tx.work, seq.OID)
-		if err == nil {
-			s.generated(seq.OID, v)
+		if err != nil {
+			return 0, err
 		}
-		return v, err
+		return v, s.drawn(seq.OID, v)
 	case "currval":
 		v, ok := s.sequences[seq.OID]
 		if !ok {
@@ -96,7 +112,9 @@ func (s *Session) setSequence(name string, value int64, taken bool) (int64, erro
 	if limits := seq.Sequence; value < limits.Min || value > limits.Max {
 		return 0, pgerror.New(pgerror.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", value, seq.Name, limits.Min, limits.Max)
 	}
-	s.fix() // it is done once
+	if err := s.once(); err != nil {
+		return 0, err
+	}
 	err = s.backend.deps.Executor.RestartSequence(s.ctx, s.tx.work, seq.OID, catalog.Position{Last: value, Called: taken})
 	if err == nil && taken {
 		s.keepValue(seq.OID, value)

@@ -20,7 +20,9 @@ func (s *Session) exportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", pgerror.New(pgerror.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
-	s.fix()
+	if err := s.once(); err != nil {
+		return "", err
+	}
 	kept, err := s.join().Export(s.ctx)
 	switch {
 	case err != nil:
