@@ -109,6 +109,9 @@ func sorted(p *plan.Plan) bool {
 			return true
 		case *plan.Scan:
 			return s.Order != nil
+		case *plan.Shared:
+			stage = p.Shared[s.Number]
+			continue
 		}
 		inputs := plan.Inputs(stage)
 		if len(inputs) != 1 {

@@ -252,3 +252,15 @@ func TestReplayKeepsLastValue(t *testing.T) {
 		t.Errorf("nextval: %slastval: %s", told, got)
 	}
 }
+
+// TestReplayComparesSharedOrder holds that the order of rows counts where a query of WITH gives it.
+func TestReplayComparesSharedOrder(t *testing.T) {
+	b := newBackend(t, memory.New(1), Config{})
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 0)")
+	main.do(t, "BEGIN; WITH s AS MATERIALIZED (SELECT id FROM t WHERE id < 3 ORDER BY n) SELECT id FROM s; UPDATE t SET n = 1 WHERE id = 3")
+	other.do(t, "UPDATE t SET n = 7 WHERE id = 1")
+	if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure {
+		t.Errorf("COMMIT: %v", err)
+	}
+}
