@@ -150,3 +150,23 @@ func TestCascadeFindsRekeyedChild(t *testing.T) {
 	b.commit(tx)
 	b.want(nil, "SELECT parent FROM child", "70")
 }
+
+// TestLockingQueryLocksWhereRowsLive is TestFoundRowsAreLockedWhereTheyLive of FOR UPDATE.
+func TestLockingQueryLocksWhereRowsLive(t *testing.T) {
+	for _, rest := range []string{"WHERE n = 7", "ORDER BY id", "ORDER BY n LIMIT 2"} {
+		b := newBank(t, "hash")
+		b.run("UPDATE a SET n = 7 WHERE id = 1")
+		b.move(1)
+		b.w.SetCached(b.id(1), object.Location{})
+		tx := b.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+		b.must(tx, "SELECT id FROM a "+rest+" FOR UPDATE")
+		lives, locked := b.w.Where(b.id(1))[0], false
+		for _, held := range b.w.Held() {
+			locked = locked || held.ID == b.id(1) && held.Partition == lives
+		}
+		if !locked {
+			t.Errorf("%s: it lives in partition %d; locks: %q", rest, lives, fmt.Sprint(b.w.Held()))
+		}
+		tx.Rollback()
+	}
+}

@@ -339,12 +339,12 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 
 // lockInOrder is lockIDs that waits as if it locked one object after another: it holds none of the later ones meanwhile. That is how
 // applications avoid deadlocks. What is free is locked many at a time.
-func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, mode command.RowLock) error {
+func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock) error {
 	const afterWaiting = 64 // are tried next, so that not all are given up again and again
 	all, kept := ids, maps.Clone(t.locks.kept)
 	for most := len(ids); len(ids) > 0; {
 		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
-		skipped, err := t.lockIDs(ctx, f, table, tried, mode, command.LockSkips)
+		skipped, err := t.lockIDs(ctx, f, table, tried, found, mode, command.LockSkips)
 		if err != nil {
 			return err
 		}
@@ -369,7 +369,7 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 			}
 			kept = nil
 		}
-		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], mode, command.LockWaits); err != nil {
+		if _, err := t.lockIDs(ctx, f, table, tried[first:first+1], found, mode, command.LockWaits); err != nil {
 			return err
 		}
 		ids, most = ids[first+1:], afterWaiting
@@ -397,14 +397,22 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 	return set, nil
 }
 
-// lockIDs locks objects where they live, as far as the node knows.
-func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
+// foundIn tells in which partitions a search has found objects: the node's cache may not know.
+type foundIn map[object.ID]object.PartitionID
+
+// lockIDs locks objects where they were found, and others where they live as far as the node knows.
+func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
 	var j job
 	if err := j.begin(ctx, t.x, f, t, table, ids); err != nil {
 		return nil, err
+	}
+	for i, id := range ids {
+		if part, ok := found[id]; ok {
+			j.items[i].part = part
+		}
 	}
 	if err := j.locate(ctx); err != nil {
 		return nil, err

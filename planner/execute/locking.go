@@ -227,7 +227,7 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	lock := s.Lock
 	if lock.Skips() {
-		skipped, err := tx.lockIDs(ctx, e.facts, s.Table, ids, lock.Mode, lock.Wait)
+		skipped, err := tx.lockIDs(ctx, e.facts, s.Table, ids, nil, lock.Mode, lock.Wait)
 		if err != nil {
 			return nil, err
 		}
@@ -238,7 +238,7 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 		ids = slices.DeleteFunc(ids, func(id object.ID) bool { return others[id] })
 		lock = &plan.Lock{Mode: lock.Mode, Wait: command.LockWaits}
 	} else if len(ids)+len(tx.locks.kept) > 1 && lock != nil && lock.Wait == command.LockWaits && !lock.Implied {
-		if err := tx.lockInOrder(ctx, e.facts, s.Table, ids, lock.Mode); err != nil {
+		if err := tx.lockInOrder(ctx, e.facts, s.Table, ids, nil, lock.Mode); err != nil {
 			return nil, err
 		}
 	}
@@ -376,7 +376,7 @@ func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRow
 		return nil, nil, err
 	}
 	scan.from(r.from)
-	scan.draft = true
+	scan.draft, scan.tellsPartition = true, true
 	if r.s.Order == nil || order != nil {
 		return scan, scan, nil
 	}
@@ -420,7 +420,8 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 		if round > r.e.x.cfg.MaxRounds {
 			return errImpatient("others change what the transaction is to lock")
 		}
-		missing, err := r.confirmOnce(ctx)
+		found := foundIn{}
+		missing, err := r.confirmOnce(ctx, found)
 		if err != nil || missing == nil {
 			return err
 		}
@@ -432,9 +433,9 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 			return r.search(ctx)
 		}
 		if lock := r.s.Lock; lock.Wait == command.LockWaits && len(missing) > 1 {
-			err = r.tx.lockInOrder(ctx, r.e.facts, r.s.Table, missing, lock.Mode)
+			err = r.tx.lockInOrder(ctx, r.e.facts, r.s.Table, missing, found, lock.Mode)
 		} else {
-			_, err = r.tx.lockIDs(ctx, r.e.facts, r.s.Table, missing, lock.Mode, lock.Wait)
+			_, err = r.tx.lockIDs(ctx, r.e.facts, r.s.Table, missing, found, lock.Mode, lock.Wait)
 		}
 		if err != nil {
 			return lockError(r.s, err)
@@ -452,8 +453,8 @@ func (r *lockingRows) forget() {
 	r.memory.Release()
 }
 
-// confirmOnce searches once. Without missing ids, its rows are the result.
-func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err error) {
+// confirmOnce searches once. Without missing ids, its rows are the result. It notes in found where the missing ones are.
+func (r *lockingRows) confirmOnce(ctx context.Context, found foundIn) (missing []object.ID, err error) {
 	input, scan, err := r.open(r.read.Program, r.first)
 	if err != nil {
 		return nil, err
@@ -473,8 +474,9 @@ func (r *lockingRows) confirmOnce(ctx context.Context) (missing []object.ID, err
 		if err != nil {
 			return nil, err
 		}
-		if !r.tx.locks.has(c.id, r.s.Lock.Mode) {
-			missing = append(missing, c.id)
+		part := object.PartitionID(row[r.width].Int())
+		if !r.tx.locks.has(c.id, r.s.Lock.Mode) || r.tx.locks.objects[c.id].in != part {
+			missing, found[c.id] = append(missing, c.id), part
 		}
 		if err := r.keep(ctx, c.id, c.row); err != nil {
 			return nil, err

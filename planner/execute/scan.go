@@ -54,6 +54,8 @@ type scanRows struct {
 	draft   bool
 	drafts  *[]draftRead // where it is noted meanwhile; may be nil
 	inPlace bool         // see DecodeInPlace
+	// tellsPartition adds a column to each row: the partition that it comes from.
+	tellsPartition bool
 	// home, where all objects may have one, finds it for the only stream; everywhere makes the
 	// streams of all partitions.
 	home       func(context.Context) (at object.PartitionID, nowhere bool)
@@ -549,9 +551,18 @@ func (r *scanRows) DecodeInPlace() { r.inPlace = true }
 // take decodes the next row of the stream whose turn it is.
 func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 	var err error
-	r.row, err = decodeRow(ctx, r.now.chunk.Rows[r.now.at], r.row, r.width, r.inPlace)
-	r.now.at++
+	r.row, err = r.decode(ctx, r.now, r.row)
 	return r.row, err == nil, err
+}
+
+// decode decodes the next row of a stream into room.
+func (r *scanRows) decode(ctx context.Context, s *stream, room []datum.Datum) ([]datum.Datum, error) {
+	row, err := decodeRow(ctx, s.chunk.Rows[s.at], room, r.width, r.inPlace)
+	s.at++
+	if r.tellsPartition {
+		row = append(row, datum.NewInt(int64(s.part)))
+	}
+	return row, err
 }
 
 // streamRows are the rows of one of the streams that are merged.
@@ -568,8 +579,7 @@ func (r *streamRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		return nil, false, err
 	}
 	var err error
-	r.row, err = decodeRow(ctx, s.chunk.Rows[s.at], r.row, r.scan.width, r.scan.inPlace)
-	s.at++
+	r.row, err = r.scan.decode(ctx, s, r.row)
 	return r.row, err == nil, err
 }
 
