@@ -35,11 +35,7 @@ func (c rowChange) keeps(columns []int, values []datum.Datum) bool {
 
 // constrained reports whether a plan writes a table in a way that concerns such constraints.
 func (e *Execution) constrained() bool {
-	root := e.plan.Root
-	if x, ok := root.(*plan.Explain); ok && x.Analyze {
-		root = x.Plan.Root
-	}
-	return e.constraintsOfRoot(root) != nil
+	return e.constraintsOfRoot(e.plan.Executed().Root) != nil
 }
 
 // constraintsOfRoot is constraintsOf of a statement.

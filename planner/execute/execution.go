@@ -120,8 +120,9 @@ func (e *Execution) start(ctx context.Context) error {
 
 // writesInSteps reports whether a step of the statement may fail when others have written already.
 func (e *Execution) writesInSteps() bool {
-	_, modifies := e.plan.Root.(*plan.ModifyRows)
-	if n, inserts := e.plan.Root.(*plan.Insert); inserts {
+	root := e.plan.Executed().Root
+	_, modifies := root.(*plan.ModifyRows)
+	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
 	return modifies || e.plan.Changes() || e.constrained()
@@ -480,7 +481,7 @@ func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Ro
 
 // TookEffect reports whether the statement has written, and committed. All its rows are computed then.
 func (e *Execution) TookEffect() bool {
-	switch e.plan.Root.(type) {
+	switch e.plan.Executed().Root.(type) {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
 		return e.tx == nil
 	}

@@ -6,6 +6,14 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 )
 
+// Executed is the plan whose root is carried out: that of the statement behind EXPLAIN ANALYZE, and else p.
+func (p *Plan) Executed() *Plan {
+	if x, ok := p.Root.(*Explain); ok && x.Analyze {
+		return x.Plan
+	}
+	return p
+}
+
 // ScanOf is the first Scan that a stage reads from; false where it reads no table.
 func ScanOf(s Stage) (*Scan, bool) {
 	for s != nil {
@@ -145,9 +153,7 @@ func (p *Plan) MayChange(t *catalog.Table) bool {
 // ReadsAndWrites reports whether a statement changes or locks something by what it reads beside
 // that: rows of a query, or subqueries. Both have to be of one instant.
 func (p *Plan) ReadsAndWrites() bool {
-	if x, ok := p.Root.(*Explain); ok && x.Analyze {
-		p = x.Plan
-	}
+	p = p.Executed()
 	if p.Changes() || p.LocksRows {
 		return true
 	}
@@ -168,9 +174,7 @@ func (p *Plan) ReadsAndWrites() bool {
 // ByGlobalIndex reports whether a statement finds what it is about by a global index alone: the entry, and
 // then the row, which have to be of one instant.
 func (p *Plan) ByGlobalIndex() bool {
-	if x, ok := p.Root.(*Explain); ok && x.Analyze {
-		p = x.Plan
-	}
+	p = p.Executed()
 	switch r := p.Root.(type) {
 	case *Query:
 		scan, ok := ScanOf(r.Stage)
