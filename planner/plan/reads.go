@@ -125,6 +125,9 @@ func (p *Plan) ReadsLate() bool {
 		return false
 	}
 	scan, reads := ScanOf(q.Stage)
+	if reads && scan.Joined != nil { // a transaction reads the tables one by one: see Colocated
+		return true
+	}
 	return !p.simple(q.Stage) || reads && (scan.Access.Keys() || scan.Access.Entries != nil) && !scan.Access.Single()
 }
 
