@@ -84,6 +84,22 @@ func (p *Plan) simple(s Stage) bool {
 	return len(p.Subqueries)+len(p.Shared) == 0
 }
 
+// source is the query that a statement returns or writes by; nil where it has none. It returns false for a statement that
+// is neither a query nor a write of rows.
+func (p *Plan) source() (Stage, bool) {
+	switch r := p.Root.(type) {
+	case *Query:
+		return r.Stage, true
+	case *Insert:
+		return r.Source, true
+	case *ModifyRows:
+		return r.Source, true
+	case *Modify:
+		return nil, true
+	}
+	return nil, false
+}
+
 // ReadsSeveral reports whether a statement reads tables more than once, or may do so: all that it
 // reads has to be of one instant.
 func (p *Plan) ReadsSeveral() bool {
@@ -92,22 +108,13 @@ func (p *Plan) ReadsSeveral() bool {
 			p = x.Plan
 		}
 	}
-	var source Stage
-	scans := 0
-	switch r := p.Root.(type) {
-	case *Query:
-		source = r.Stage
-	case *Insert:
-		source = r.Source
-	case *ModifyRows:
-		source = r.Source
-	case *Modify:
-		scans = 1
-	default:
+	source, ok := p.source()
+	if !ok || p.simple(source) {
 		return false
 	}
-	if p.simple(source) {
-		return false
+	scans := 0
+	if _, modifies := p.Root.(*Modify); modifies {
+		scans = 1
 	}
 	p.eachScan(source, func(_ *Scan, again bool) {
 		scans++
@@ -186,6 +193,16 @@ func (p *Plan) ByGlobalIndex() bool {
 		return r.Access != nil && r.Access.Entries != nil
 	}
 	return false
+}
+
+// ReadsEntries reports whether any scan of a statement, wherever it stands, finds its rows by a global index and does not lock
+// them. That is two reads, which have to be of one instant.
+func (p *Plan) ReadsEntries() (found bool) {
+	p = p.Executed()
+	if source, ok := p.source(); ok {
+		p.eachScan(source, func(s *Scan, _ bool) { found = found || s.Access.Entries != nil && s.Lock == nil })
+	}
+	return found
 }
 
 // LockOf is how a query locks what it reads; nil: not at all.

@@ -1,0 +1,42 @@
+package execute_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/execute"
+)
+
+// TestEntriesAndRowsOfOneInstant holds that a statement of READ COMMITTED reads the entries of a global index and their rows
+// in one state, wherever the scan stands. One row has the value at any time. Others give it to another before the nth read.
+func TestEntriesAndRowsOfOneInstant(t *testing.T) {
+	for _, sql := range []string{
+		"SELECT count(*) FROM g WHERE a = 1",
+		"SELECT (SELECT count(*) FROM g WHERE a = 1)",
+		"WITH s AS MATERIALIZED (SELECT id FROM g WHERE a = 1) SELECT count(*) FROM s",
+		"SELECT count(*) FROM (SELECT id FROM g WHERE a = 1 UNION ALL SELECT 1 WHERE false) s",
+		"INSERT INTO o SELECT count(*) FROM g WHERE a = 1 RETURNING n",
+		"INSERT INTO o VALUES ((SELECT count(*) FROM g WHERE a = 1)) RETURNING n",
+	} {
+		for nth := int64(1); nth <= 3; nth++ {
+			f := newFixture(t)
+			f.run("CREATE TABLE o (n int PRIMARY KEY)")
+			f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
+			f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
+			f.run("INSERT INTO g VALUES (1, 1), (2, 2)")
+			var reads atomic.Int64
+			f.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "read" && reads.Add(1) == nth {
+					f.must(nil, "UPDATE g SET a = 3 - a")
+				}
+				return nil
+			})
+			tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
+			if got := f.must(tx, sql); got != "1" {
+				t.Errorf("%s, changed before read %d: %s rows", sql, nth, got)
+			}
+			tx.Rollback()
+		}
+	}
+}
