@@ -3,6 +3,7 @@ package partitions
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,6 +34,7 @@ type admitted struct {
 	partition object.PartitionID
 	body      command.Body // its sender's, who waits for the outcome; nil: writes tells
 	writes    writes
+	reliant   object.TransactionID // whose locks it relies on; zero: nobody's
 	ended     bool
 }
 
@@ -130,7 +132,11 @@ func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
 		a.open, a.head = a.open[:n], 0
 	}
 	n := a.first + uint64(len(a.open)-a.head)
-	a.open = append(a.open, admitted{partition: p, body: body})
+	c := admitted{partition: p, body: body}
+	if b, ok := body.(*command.Prepare); ok && b.Grant != (command.LockGrant{}) {
+		c.reliant = b.Owner
+	}
+	a.open = append(a.open, c)
 	if isSmall(body) {
 		a.small++
 	}
@@ -149,6 +155,13 @@ func (a *admission) inherit(partition object.PartitionID, p *state.Pending) {
 	e := entry{a: a, number: a.note(partition, p.Body()), commands: 1}
 	a.mu.Unlock()
 	e.endAfter(p)
+}
+
+// relies reports whether a command that has no outcome yet relies on the locks of a transaction.
+func (a *admission) relies(owner object.TransactionID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(a.open[a.head:], func(c admitted) bool { return c.reliant == owner })
 }
 
 // end notes that commands have an outcome, or never will.

@@ -93,6 +93,11 @@
 // locks for a quarter of a second, and leaves behind what is locked then. Unlock has to be called, whatever became
 // of the rest.
 //
+// Between the first Prepare that relies on locks and the transaction's decision they must not be lost: who got one then
+// would not yet be stopped by what is still to be prepared elsewhere. So that Prepare takes them into the log, the next
+// leader inherits them, and neither recovery nor a schema change takes them (relied.go). After a commit whose outcome is
+// unknown, Unlock leaves them to recovery.
+//
 // A session that waits for itself is found by the leader after some 50 ms, over several groups
 // by its own node after 100 ms: one in the circle is told 40P01. A statement by itself that locks several groups
 // looks after 5 ms, and gives way: it starts over, and no client is told. After four times it is older than all.
@@ -112,7 +117,7 @@
 // otherwise (it answers no, or not at all) the leader decides, as any other might: all
 // participants prepared, or one told of the commit, means that it is committed. Locks of
 // sessions are given up when their node says that the session is over, or is silent for
-// RecoverAfter. A committed transaction is forgotten by its participants when its
+// RecoverAfter, and no commit that relies on them is undecided. A committed transaction is forgotten by its participants when its
 // coordinator says so, or does not need to ask any more.
 //
 // # Snapshots

@@ -212,7 +212,7 @@ func (c *Client) lookAfter(t *suspect, asked time.Time, knows byte, silent bool,
 		if silent && now.Sub(quiet) < t.r.cfg.RecoverAfter {
 			return
 		}
-		if t.r.locks.Abandon(t.info.ID) {
+		if t.r.abandon(t.info.ID) {
 			c.counters.sessionsEnded.Add(1)
 			c.cfg.Logger.Info("locks of a session that is gone are given up", "partition", t.r.id, "transaction", t.info.ID)
 		}

@@ -2,9 +2,11 @@ package partitions
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -37,11 +39,7 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 		for what, lose := range map[string]func(object.TransactionID){
 			"kept":       nil,
 			"new leader": func(object.TransactionID) { handOver(t, nodes, 1) },
-			"given up": func(owner object.TransactionID) {
-				for _, n := range nodes {
-					must(n.service.replica(1)).locks.Abandon(owner)
-				}
-			},
+			"given up":   func(owner object.TransactionID) { abandonEverywhere(nodes, owner) },
 		} {
 			for _, writes := range []object.PartitionID{1, 2} {
 				owner := c.NewTransaction()
@@ -77,6 +75,179 @@ func TestCommitNeedsItsLocks(t *testing.T) {
 		}
 		nothingLeft(t, nodes, 2)
 	})
+}
+
+// isLocked reports whether another transaction than those of a test is refused an object of partition 1.
+func isLocked(t *testing.T, c *Client, id int, mode command.RowLock) bool {
+	t.Helper()
+	l := lockOf(c.NewTransaction(), id)
+	l.Mode, l.Wait = mode, command.LockFails
+	answer, err := c.Lock(testContext(t), 1, l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if answer.Err == nil {
+		c.UnlockObjects(1, l.Owner, l.IDs) // Unlock does not wait
+	}
+	c.Unlock(l.Owner)
+	return answer.Err != nil
+}
+
+// halfCommitted has a session lock object 1000 FOR KEY SHARE, and returns the first of the two Prepares of a commit that relies
+// on that. Its coordinator keeps it undecided until it is unregistered.
+func halfCommitted(t *testing.T, c *Client) (*transaction, *command.Prepare) {
+	t.Helper()
+	l := lockOf(c.NewTransaction(), 1000)
+	l.Mode = command.ForKeyShare
+	locked, err := c.Lock(testContext(t), 1, l)
+	if err != nil || locked.Err != nil {
+		t.Fatal(err, locked)
+	}
+	x := c.newTransaction(context.Background(), []object.PartitionID{1, 2}, nil)
+	x.shares = nil
+	x.register()
+	return x, &command.Prepare{Transaction: x.id, Participants: x.participants, Owner: l.Owner, Grant: locked.Grant}
+}
+
+// forgetSession ends a session without a word to the leaders.
+func forgetSession(c *Client, owner object.TransactionID) {
+	c.sessions.take(owner)
+	c.Unlock(owner)
+}
+
+func abandonEverywhere(nodes []*node, owner object.TransactionID) {
+	for _, n := range nodes {
+		must(n.service.replica(1)).abandon(owner)
+	}
+}
+
+// TestLocksStandBetweenPrepares loses the lock of a transaction that is prepared in the lock's partition, and not yet in
+// the other one. Whoever got it now would miss what is written there: a new child of the parent that it deletes.
+func TestLocksStandBetweenPrepares(t *testing.T) {
+	nodes := newClusterOf(t, 3, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
+	c := nodes[0].client
+	fill(t, c, 2, 2)
+	for _, loss := range []struct {
+		name string
+		lose func(owner object.TransactionID)
+	}{
+		{"new leader", func(object.TransactionID) { handOver(t, nodes, 1) }},
+		{"given up", func(owner object.TransactionID) { abandonEverywhere(nodes, owner) }},
+		{"given up by a new leader", func(owner object.TransactionID) {
+			handOver(t, nodes, 1)
+			isLocked(t, c, 1001, command.ForUpdate) // it has begun its term
+			abandonEverywhere(nodes, owner)
+		}},
+		{"schema change", func(object.TransactionID) {
+			next := table()
+			next.Version++
+			next.Fenced = true
+			if _, err := c.Execute(testContext(t), 1, &command.InstallTable{Table: next}); err != nil {
+				t.Fatal(err)
+			}
+		}},
+	} {
+		x, first := halfCommitted(t, c)
+		if outcome, err := c.Execute(testContext(t), 1, first); err != nil || !must(asVote(1, outcome)).Yes() {
+			t.Fatalf("%s: %v %+v", loss.name, err, outcome)
+		}
+		loss.lose(first.Owner)
+		if !isLocked(t, c, 1000, command.ForUpdate) {
+			t.Errorf("%s: the lock is gone", loss.name)
+		}
+		if isLocked(t, c, 1000, command.ForNoKeyUpdate) || isLocked(t, c, 1001, command.ForUpdate) {
+			t.Errorf("%s: more is locked than was", loss.name)
+		}
+		forgetSession(c, first.Owner)
+		x.unregister()
+		nothingLeft(t, nodes, 2)
+	}
+}
+
+// TestLocksStandWhileQueued has the first Prepare wait in the partition's queue. Its sender gives up, and its session seems to be gone.
+func TestLocksStandWhileQueued(t *testing.T) {
+	nodes := newClusterOf(t, 1, 2, func(c *Config) { c.RecoverAfter = 100 * time.Millisecond })
+	c := nodes[0].client
+	fill(t, c, 2, 2)
+	ahead, blocking := halfCommitted(t, c)
+	blocking.Part = transactionOf(addTo(1001, 1)).Parts[0].Part
+	if _, err := c.Execute(testContext(t), 1, blocking); err != nil {
+		t.Fatal(err)
+	}
+	c.Unlock(blocking.Owner)
+
+	x, first := halfCommitted(t, c)
+	first.Wait, first.Part = true, blocking.Part
+	r := must(nodes[0].service.replica(1))
+	ctx, cancel := context.WithCancel(testContext(t))
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		header := command.AppendHeader(nil, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0)
+		_, _ = r.execute(ctx, nodes[0].id, command.AppendBody(header, first), first, false)
+	}()
+	eventually(t, "it to be queued", func() bool { return r.waited.Load() > 0 })
+	cancel()
+	<-sent
+	if r.abandon(first.Owner) || !isLocked(t, c, 1000, command.ForUpdate) {
+		t.Error("the lock is gone")
+	}
+	forgetSession(c, first.Owner)
+	ahead.unregister()
+	x.unregister()
+	nothingLeft(t, nodes, 2)
+}
+
+// silentB is a network in which calls reach node b, and are never answered.
+type silentB struct {
+	Network
+	called func()
+}
+
+func (n silentB) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	if to != "b" {
+		return n.Network.Call(ctx, to, method, req)
+	}
+	n.called()
+	<-ctx.Done()
+	return nil, fmt.Errorf("%w: %w", cluster.ErrInterrupted, ctx.Err())
+}
+
+// TestLocksOutlastUnknownOutcome ends a session whose commit may still be prepared in a partition that does not answer.
+func TestLocksOutlastUnknownOutcome(t *testing.T) {
+	a := newCluster(t, 1, nil)[0]
+	fill(t, a.client, 1, 1)
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	c, err := NewClient(ClientConfig{
+		Incarnation: 2, Grace: time.Millisecond,
+		Replicas: func(p object.PartitionID) []object.NodeID { return []object.NodeID{"a", "b"}[p-1 : p] },
+	}, silentB{a.transport, func() {
+		for ctx.Err() == nil && len(must(a.service.replica(1)).machine.Relied()) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		cancel()
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	owner := c.NewTransaction()
+	locked, err := c.Lock(ctx, 1, lockOf(owner, 1000))
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := transactionOf(addTo(1000, 0), addTo(2000, 1))
+	x.Owner, x.Parts[0].Part, x.Parts[0].Grant = owner, command.Part{}, locked.Grant
+	if _, err := c.Transact(ctx, x); !undecided(err) {
+		t.Fatalf("the outcome is known: %v", err)
+	}
+	for p := range c.sessions.take(owner) { // as Unlock does, which does not wait
+		_ = a.service.unlock(p, owner, nil)
+	}
+	if !isLocked(t, a.client, 1000, command.ForUpdate) {
+		t.Error("the lock is gone")
+	}
 }
 
 // TestMoveOfWhatIsLocked moves an object that a session has locked, and one that is free: to a partition of the same group,

@@ -11,7 +11,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/cluster"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/locks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -46,7 +45,7 @@ type replica struct {
 	group     group
 	admission *admission
 	origins   *origins // of its commands
-	locks     *locks.Table
+	locks     *groupLocks
 	beside    func(object.PartitionID) bool // says which partitions it has beside this one
 
 	waited *atomic.Int64 // counts what has waited in the queue, of the whole node
@@ -123,6 +122,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if b, ok := body.(*command.Depart); ok && r.leavesGroup(b) && len(pass.IDs)+len(pass.Spans) < len(b.Objects)+len(b.Spans) {
 		body = leavingLocked(*b, pass)
 		encoded = command.WithBody(encoded, body)
+	}
+	if with := r.relying(body); with != nil {
+		encoded, body = command.WithBody(encoded, with), with
 	}
 	if why != 0 || r.evaluates(body, 1) {
 		sent := []jointCommand{{r.id, encoded, body}}

@@ -29,8 +29,8 @@ func (r *replica) rowLocks() (*locks.Table, error) {
 	if !role.Leading {
 		return nil, r.notLeader()
 	}
-	r.locks.Begin(role.Term)
-	return r.locks, nil
+	r.locks.Begin(role.Term, r.locks.relied)
+	return &r.locks.Table, nil
 }
 
 // await waits until a request is granted. An error is that of ctx, of a deadlock (40P01), or

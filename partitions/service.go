@@ -34,7 +34,7 @@ type Service struct {
 	made     map[object.PartitionID]*replica // state machines
 	replicas map[object.PartitionID]*replica // that are served
 	groups   map[object.GroupID]*admission
-	rowLocks map[object.GroupID]*locks.Table
+	rowLocks map[object.GroupID]*groupLocks
 	closed   bool
 
 	stop    chan struct{}
@@ -53,7 +53,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 		cursors: cursors{node: network.Node(), limit: cfg.Cursors, budget: cfg.Memory, open: make(map[uint64]*cursor)},
 		pins:    pins{node: network.Node(), limit: cfg.Pins, open: make(map[uint64]*pin)},
 		made:    make(map[object.PartitionID]*replica), replicas: make(map[object.PartitionID]*replica),
-		groups: make(map[object.GroupID]*admission), rowLocks: make(map[object.GroupID]*locks.Table), stop: make(chan struct{}),
+		groups: make(map[object.GroupID]*admission), rowLocks: make(map[object.GroupID]*groupLocks), stop: make(chan struct{}),
 	}
 	s.locality = newLocality(s.node, cfg.Logger)
 	network.Handle(methodExecute, s.handleExecute)
@@ -123,7 +123,8 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 		return fmt.Errorf("partition %d: its group has a state machine from elsewhere", p)
 	}
 	r.group, r.admission, r.locks = m, a, s.locksOf(g.ID())
-	r.origins = s.locality.add(g.ID(), g, r.locks)
+	r.origins = s.locality.add(g.ID(), g, &r.locks.Table)
+	r.locks.add(r)
 	r.beside = func(p object.PartitionID) bool {
 		other, err := s.replica(p)
 		return err == nil && other.group.ID() == r.group.ID()
@@ -137,12 +138,12 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 }
 
 // locksOf returns the lock table of a group.
-func (s *Service) locksOf(g object.GroupID) *locks.Table {
+func (s *Service) locksOf(g object.GroupID) *groupLocks {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.rowLocks[g]
 	if t == nil {
-		t = &locks.Table{Base: uint64(g) << 40}
+		t = &groupLocks{Table: locks.Table{Base: uint64(g) << 40}}
 		s.rowLocks[g] = t
 	}
 	return t

@@ -87,6 +87,9 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 			votes, err = x.run(ctx, wait)
 		}
 		if err != nil {
+			if undecided(err) && slices.ContainsFunc(t.Parts, reliesOnLocks) {
+				c.sessions.take(t.Owner) // Unlock would come too early: the leaders give them up when it is decided
+			}
 			if !c.withoutEffect(ctx, err) || c.cfg.Clock.Now().Sub(began) > retriesMost || !r.pause(ctx) {
 				return nil, err
 			}
@@ -119,6 +122,14 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 }
 
 func notYes(v *command.Vote) bool { return !v.Yes() }
+
+func reliesOnLocks(s command.Share) bool { return s.Grant != (command.LockGrant{}) }
+
+// undecided reports whether an attempt that has ended with an error may still be committed.
+func undecided(err error) bool {
+	var u *Unanswered
+	return errors.As(err, &u) && u.Unknown
+}
 
 func rowLockedVote(v *command.Vote) bool {
 	return v.Refusal != nil && v.Refusal.Reason == command.RowLocked

@@ -6,11 +6,15 @@ import "github.com/ssmr/ssmr/internal/object"
 func AppendLockRequest(dst []byte, l *LockRequest) []byte {
 	dst = append(dst, byte(l.Mode), byte(l.Wait))
 	dst = appendTransaction(dst, l.Owner)
-	dst = appendUint(dst, uint64(len(l.IDs)))
-	for _, id := range l.IDs {
+	return appendSpans(appendLockedIDs(dst, l.IDs), l.Spans)
+}
+
+func appendLockedIDs(dst []byte, ids []object.ID) []byte {
+	dst = appendUint(dst, uint64(len(ids)))
+	for _, id := range ids {
 		dst = appendString(dst, id)
 	}
-	return appendSpans(dst, l.Spans)
+	return dst
 }
 
 // DecodeLockRequest is the inverse of AppendLockRequest.
@@ -31,14 +35,48 @@ func (r *reader) lockRequest() *LockRequest {
 	if l.Owner.IsZero() {
 		r.fail("a lock of no transaction")
 	}
+	l.IDs, l.Spans = r.lockedIDs(), r.spans()
+	return l
+}
+
+func (r *reader) lockedIDs() (ids []object.ID) {
 	if n := r.count(1); n > 0 {
-		l.IDs = make([]object.ID, n)
-		for i := range l.IDs {
-			l.IDs[i] = object.ID(r.string())
+		ids = make([]object.ID, n)
+		for i := range ids {
+			ids[i] = object.ID(r.string())
 		}
 	}
-	l.Spans = r.spans()
-	return l
+	return ids
+}
+
+// AppendRowLocks encodes a list of RowLocks.
+func AppendRowLocks(dst []byte, list []RowLocks) []byte {
+	dst = appendUint(dst, uint64(len(list)))
+	for _, l := range list {
+		dst = appendSpans(appendLockedIDs(append(dst, byte(l.Mode)), l.IDs), l.Spans)
+	}
+	return dst
+}
+
+// DecodeRowLocks is the inverse of AppendRowLocks.
+func DecodeRowLocks(b []byte) ([]RowLocks, error) {
+	r := reader{b: b}
+	list := r.rowLocks()
+	if err := r.done(); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+func (r *reader) rowLocks() []RowLocks {
+	list := make([]RowLocks, r.count(3))
+	for i := range list {
+		list[i] = RowLocks{Mode: RowLock(r.byte()), IDs: r.lockedIDs(), Spans: r.spans()}
+		if list[i].Mode < ForKeyShare || list[i].Mode > ForUpdate {
+			r.fail("unknown kind of lock")
+		}
+	}
+	return list
 }
 
 // AppendLockAnswer encodes a LockAnswer.

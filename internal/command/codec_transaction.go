@@ -68,6 +68,7 @@ const (
 	prepareEvaluated
 	prepareGranted
 	prepareLoaded
+	prepareRelies
 )
 
 // Bits of the flags of an Evaluated. Append only.
@@ -81,7 +82,7 @@ const (
 func appendPrepare(dst []byte, p *Prepare) []byte {
 	flags := flag(p.Wait, prepareWaits) | flag(p.More, prepareMore) | flag(p.Continues, prepareContinues) |
 		flag(p.Placed, preparePlaced) | flag(p.Evaluated != nil, prepareEvaluated) |
-		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.Loaded) > 0, prepareLoaded)
+		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.Loaded) > 0, prepareLoaded) | flag(len(p.Relied) > 0, prepareRelies)
 	dst = append(dst, flags)
 	dst = appendTransaction(dst, p.Transaction)
 	dst = appendPartitions(dst, p.Participants)
@@ -95,6 +96,9 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 	}
 	if len(p.Loaded) > 0 {
 		dst = appendSpans(dst, p.Loaded)
+	}
+	if len(p.Relied) > 0 {
+		dst = AppendRowLocks(dst, p.Relied)
 	}
 	return dst
 }
@@ -118,9 +122,6 @@ func (r *reader) evaluated() *Evaluated {
 
 func (r *reader) prepare() *Prepare {
 	flags := r.byte()
-	if flags > prepareWaits|prepareMore|prepareContinues|preparePlaced|prepareEvaluated|prepareGranted|prepareLoaded {
-		r.fail("unknown flags of a prepare")
-	}
 	p := r.d.newPrepare()
 	participants, part := p.Participants, p.Part
 	*p = Prepare{
@@ -144,6 +145,11 @@ func (r *reader) prepare() *Prepare {
 	}
 	if flags&prepareLoaded != 0 {
 		p.Loaded = r.spans()
+	}
+	if flags&prepareRelies != 0 {
+		if p.Relied = r.rowLocks(); len(p.Relied) == 0 || p.Owner.IsZero() {
+			r.fail("a prepare relies on no locks")
+		}
 	}
 	if single := p.Evaluated != nil && p.Evaluated.Single; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
 		r.fail("a prepare of no transaction")

@@ -45,6 +45,10 @@ func transactionBodies() []Body {
 			More: true, Continues: true, Part: *examplePart(),
 		},
 		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}},
+		&Prepare{
+			Transaction: exampleID, Participants: []object.PartitionID{2, 3}, Owner: exampleOwner, Grant: LockGrant{Term: 3, Number: 1},
+			Relied: []RowLocks{{Mode: ForKeyShare, IDs: []object.ID{"a", "b"}}, {Mode: ForUpdate, Spans: []Span{TableSpan(7)}}},
+		},
 		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, Loaded: []Span{TableSpan(7)}},
 		&Prepare{
 			Transaction: exampleID, Participants: []object.PartitionID{2}, Part: *examplePart(),

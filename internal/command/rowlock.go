@@ -72,6 +72,13 @@ type LockRequest struct {
 	Spans []Span
 }
 
+// RowLocks are objects and ranges that a transaction has locked in one mode.
+type RowLocks struct {
+	Mode  RowLock
+	IDs   []object.ID
+	Spans []Span
+}
+
 // LockAnswer is the answer to a LockRequest.
 type LockAnswer struct {
 	// Err is set where nothing was locked: 55P03 where others have locks and Wait is

@@ -35,7 +35,10 @@ type Prepare struct {
 	Owner object.TransactionID
 	// Grant, where it is not zero, names locks of the Owner that the client relies on: where
 	// they were lost since, the command is refused as Unlocked. No other term's leader has them.
-	Grant     LockGrant
+	Grant LockGrant
+	// Relied are the locks that Grant names, or more. The leader adds them to the command that votes, where the transaction
+	// is decided elsewhere, too: the partition keeps them while it is prepared, for the next leader.
+	Relied    []RowLocks
 	More      bool
 	Continues bool
 	// Placed says that what the Writes create without a location version gets the one that

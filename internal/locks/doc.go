@@ -14,4 +14,7 @@
 // A request is granted as a whole, or waits and holds nothing. Who waits for an object
 // comes after all who have asked for it before; but a transaction does not wait behind
 // somebody who waits for it.
+//
+// A transaction whose commit relies on its locks (BeginCommit) loses them only by Release, by Abandon once
+// that is decided, or with the term; HeldBy lists them for the next leader, which inherits them.
 package locks

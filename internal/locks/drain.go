@@ -45,7 +45,8 @@ func (t *Table) noteDrained() {
 func (t *Table) shutOut(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
 
 // Seize grants a command its objects at once, whether it waits for them or was not asked for yet.
-// Transactions that have locked them lose these locks; a grant of theirs stands no more.
+// Transactions that have locked them lose these locks; a grant of theirs stands no more. Those that
+// are being committed keep the locks, which they may have relied on already.
 func (t *Table) Seize(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -69,13 +70,15 @@ func (t *Table) Seize(r *Request) {
 				return false
 			}
 			lost[h.by] = append(lost[h.by], id)
-			return true
+			return !h.by.relies
 		})
 	}
 	for o, ids := range lost {
 		t.tickets++
 		o.number = t.tickets
-		o.lose(ids, len(o.objects))
+		if !o.relies {
+			o.lose(ids, len(o.objects))
+		}
 	}
 	t.noteDrained()
 	t.grant(r)

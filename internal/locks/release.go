@@ -113,16 +113,3 @@ func (t *Table) releaseObjects(id object.TransactionID, ids []object.ID, end int
 	t.wake(ids, false)
 	return first
 }
-
-// Abandon is Release of a transaction whose session seems to be gone; false where it is
-// being committed.
-func (t *Table) Abandon(id object.TransactionID) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	o := t.owners[id]
-	if o != nil && o.commits > 0 {
-		return false
-	}
-	t.release(o)
-	return true
-}

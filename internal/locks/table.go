@@ -61,6 +61,7 @@ type owner struct {
 	ranges  []*Request // in tableLocks.ranges
 	waiting []*Request
 	commits int                   // see BeginCommit
+	relies  bool                  // a commit rests on its locks, or did
 	asked   []object.PartitionID  // where it has asked for locks
 	first   [1]object.PartitionID // most ask in one
 	gone    bool                  // it has given up everything, though objects may list it still
@@ -83,11 +84,12 @@ type Request struct {
 	// Spared keeps its locks where a command seizes those of all others.
 	Spared object.TransactionID
 
-	by     *owner          // nil: a command
-	ranges command.SpanSet // of Spans
-	state  state
-	ticket uint64
-	term   uint64
+	by       *owner          // nil: a command
+	commitOf *owner          // see BeginCommit
+	ranges   command.SpanSet // of Spans
+	state    state
+	ticket   uint64
+	term     uint64
 	// overtakes has it pass those who only wait: it was in a circle with them.
 	overtakes bool
 	// aside has others pass it while it waits: see StandAside.
@@ -120,15 +122,15 @@ func (t *Table) queue(objects int) (leave func()) {
 // fewObjects are looked at in some microseconds.
 const fewObjects = 16
 
-// Begin says in which term the table's node leads: all that is of another term is lost. It is
-// called before each use.
-func (t *Table) Begin(term uint64) {
-	if t.begun.Load() == term {
+// Begin says in which term the table's node leads: all that is of an earlier term is lost, but for what inherited
+// returns (see Inherit). It is called before each use.
+func (t *Table) Begin(term uint64, inherited func() []*Request) {
+	if t.begun.Load() >= term {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.term == term {
+	if t.term >= term {
 		return
 	}
 	defer t.begun.Store(term)
@@ -137,6 +139,7 @@ func (t *Table) Begin(term uint64) {
 		r.end(isOver)
 	}
 	t.tables, t.owners, t.waiting, t.wide = nil, nil, nil, nil
+	t.inherit(inherited())
 	t.noteDrained()
 }
 
@@ -455,26 +458,4 @@ func (t *Table) grantOf(o *owner) command.LockGrant {
 		return command.LockGrant{}
 	}
 	return command.LockGrant{Term: t.term, Number: t.Base + o.number}
-}
-
-// BeginCommit reports whether the request's Owner has the locks that Grant names. If so
-// Abandon leaves them alone until EndCommit.
-func (t *Table) BeginCommit(r *Request) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	o := t.owners[r.Owner]
-	if t.grantOf(o) != r.Grant {
-		return false
-	}
-	o.commits++
-	return true
-}
-
-// EndCommit is called after BeginCommit was true.
-func (t *Table) EndCommit(r *Request) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if o := t.owners[r.Owner]; t.grantOf(o) == r.Grant {
-		o.commits--
-	}
 }

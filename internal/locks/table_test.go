@@ -226,10 +226,10 @@ func TestCrowdIsNoCircle(t *testing.T) {
 
 func TestAnotherTermLosesAll(t *testing.T) {
 	var table Table
-	table.Begin(1)
+	table.Begin(1, func() []*Request { return nil })
 	list := ask(&table, want(1, command.ForUpdate, 1), want(2, command.ForUpdate, 1), want(0, command.ForUpdate, 2))
 	before := table.GrantOf(tx(1))
-	table.Begin(2)
+	table.Begin(2, func() []*Request { return nil })
 	<-list[1].Ready()
 	expect(t, &table, "000", list...)
 	table.Done(list[2])

@@ -54,6 +54,21 @@ func (m *Machine) Counters() Counters {
 	}
 }
 
+// Relied returns the locks that prepared transactions rely on, by their owners: see command.Prepare. They must not be changed.
+// It may be called at any time.
+func (m *Machine) Relied() map[object.TransactionID][]command.RowLocks {
+	l := &m.transactions
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	relied := make(map[object.TransactionID][]command.RowLocks)
+	for _, t := range l.byID {
+		if len(t.Relied) > 0 {
+			relied[t.Owner] = append(relied[t.Owner], t.Relied...)
+		}
+	}
+	return relied
+}
+
 // maxWaitsFor bounds what is told of one that waits, maxExplained those of whom
 // anything is told: what they wait for is looked up while nothing can be applied.
 const (

@@ -511,6 +511,9 @@ func (p *preparing) stage() (*command.Vote, error) {
 	if !b.Owner.IsZero() {
 		t.Owner = b.Owner
 	}
+	if state == command.TransactionPrepared {
+		t.Relied = b.Relied
+	}
 	t.replaces = t.replaces || slices.ContainsFunc(p.on.changed, func(c *stagedCell) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
 	x.acquire(t, &x.print) // as lock has left it

@@ -183,6 +183,20 @@ func TestPrepareStages(t *testing.T) {
 	}
 }
 
+// The locks that a transaction relies on are kept for as long as it is prepared.
+func TestReliedIsKept(t *testing.T) {
+	f := newPair(t)
+	b := prep(tx(1), two, increment(directoryTable, 1, 10))
+	b.Owner, b.Relied = tx(2), []command.RowLocks{{Mode: command.ForKeyShare, IDs: []object.ID{idOf(directoryTable, 2)}}}
+	f.says("prepare", b, "yes")
+	f.reopen()
+	f.expect("after a restart", fmt.Sprint(f.m.Relied()[tx(2)]), fmt.Sprint(b.Relied))
+	f.says("commit", commits(tx(1)), "rest 0")
+	f.expect("committed", fmt.Sprint(f.m.Relied()), "map[]")
+	f.reopen()
+	f.expect("after another restart", fmt.Sprint(f.m.Relied()), "map[]")
+}
+
 // An abort leaves nothing behind.
 func TestAbortRestores(t *testing.T) {
 	f := newPair(t)

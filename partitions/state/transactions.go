@@ -143,11 +143,11 @@ func (x *entry) store(t *transaction) {
 	x.m.underwayChanged = true
 }
 
-// become brings a transaction to a state.
+// become brings a transaction to a state, in which it relies on no locks yet.
 func (x *entry) become(t *transaction, s command.TransactionState) {
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
-	t.State, t.Since = s, x.index
+	t.State, t.Since, t.Relied = s, x.index, nil
 }
 
 // open returns the transaction of an id, made if there is none.

@@ -31,7 +31,9 @@ type Transaction struct {
 	Forgotten bool
 	// Loads are what it has written in place, while it is not committed.
 	Loads []Load
-	Locks []byte // of its first command; see AppendLocks
+	// Relied are locks of its Owner that have to stand while it is prepared: see command.Prepare.
+	Relied []command.RowLocks
+	Locks  []byte // of its first command; see AppendLocks
 }
 
 // Load is a range of one table that was empty, and in which a transaction has written new objects.
@@ -59,6 +61,7 @@ const (
 	recordForgotten byte = 1 << iota
 	recordReleased
 	recordLoads
+	recordRelied
 )
 
 // AppendTransaction encodes one, without its id, which is in the key.
@@ -72,6 +75,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	}
 	if len(t.Loads) > 0 {
 		flags |= recordLoads
+	}
+	if len(t.Relied) > 0 {
+		flags |= recordRelied
 	}
 	dst = append(dst, byte(t.State), flags)
 	dst = binary.AppendUvarint(dst, t.Since)
@@ -93,6 +99,9 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 		dst = appendText(appendText(dst, l.Start), l.End)
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(l.Size.Objects)), uint64(l.Size.Bytes))
 	}
+	if len(t.Relied) > 0 {
+		dst = appendText(dst, string(command.AppendRowLocks(nil, t.Relied)))
+	}
 	return append(dst, t.Locks...)
 }
 
@@ -103,7 +112,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordLoads {
+	if len(rest) > 0 || len(b) < 2 || b[0] > byte(command.TransactionAborted) || b[1] > recordForgotten|recordReleased|recordLoads|recordRelied {
 		return nil, Corrupt("transaction")
 	}
 	t := &Transaction{ID: id, State: command.TransactionState(b[0]), Forgotten: b[1]&recordForgotten != 0}
@@ -132,7 +141,10 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 			t.Loads = append(t.Loads, Load{command.Span{Start: c.id(), End: c.id()}, Size{Objects: int64(c.Uint()), Bytes: int64(c.Uint())}})
 		}
 	}
-	if c.Bad {
+	if b[1]&recordRelied != 0 {
+		t.Relied, err = command.DecodeRowLocks([]byte(c.id()))
+	}
+	if c.Bad || err != nil {
 		return nil, Corrupt("transaction")
 	}
 	t.Locks = c.Rest

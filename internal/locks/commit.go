@@ -1,0 +1,135 @@
+package locks
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// BeginCommit reports whether the request's Owner has the locks that Grant names. If so
+// Abandon leaves them alone until EndCommit, and Seize for good.
+func (t *Table) BeginCommit(r *Request) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[r.Owner]
+	if t.grantOf(o) != r.Grant {
+		return false
+	}
+	o.commits++
+	o.relies, r.commitOf = true, o
+	return true
+}
+
+// EndCommit is called after BeginCommit was true.
+func (t *Table) EndCommit(r *Request) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.commitOf.commits--
+}
+
+// Abandon is Release of a transaction whose session seems to be gone; false where it may still be committed. Of one for
+// which BeginCommit was called, or that was inherited, undecided is asked about that. It must not use the table.
+func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[id]
+	if o != nil && (o.commits > 0 || o.relies && undecided()) {
+		return false
+	}
+	t.release(o)
+	return true
+}
+
+// Inherit grants requests for what transactions that are being committed had locked at an earlier leader, whoever else has it.
+func (t *Table) Inherit(requests []*Request) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inherit(requests)
+}
+
+func (t *Table) inherit(requests []*Request) {
+	for _, r := range requests {
+		t.enter(r)
+		t.grant(r)
+		r.by.relies = true
+		t.forget(r.by)
+	}
+}
+
+// What HeldBy lists one by one: so many objects and ranges, whose ids have so many bytes.
+const (
+	maxListed      = 1 << 10
+	maxListedBytes = 32 << 10
+)
+
+// HeldBy returns what a transaction has locked. Where that is much, it returns the whole tables in the strongest mode.
+func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	o := t.owners[id]
+	if o == nil {
+		return nil
+	}
+	if !o.holdsLittle() {
+		return []command.RowLocks{{Mode: command.ForUpdate, Spans: o.tableSpans()}}
+	}
+	var list []command.RowLocks
+	of := func(mode command.RowLock) *command.RowLocks {
+		i := slices.IndexFunc(list, func(l command.RowLocks) bool { return l.Mode == mode })
+		if i < 0 {
+			i, list = len(list), append(list, command.RowLocks{Mode: mode})
+		}
+		return &list[i]
+	}
+	for _, id := range o.objects {
+		holds := t.object(id).holds
+		l := of(holds[slices.IndexFunc(holds, func(h hold) bool { return h.by == o })].mode)
+		l.IDs = append(l.IDs, id)
+	}
+	for _, r := range o.ranges {
+		l := of(r.Mode)
+		l.Spans = append(l.Spans, r.Spans...)
+	}
+	return list
+}
+
+func (o *owner) holdsLittle() bool {
+	count, bytes := len(o.objects), 0
+	for _, r := range o.ranges {
+		count += len(r.Spans)
+	}
+	if count > maxListed {
+		return false
+	}
+	for _, id := range o.objects {
+		bytes += len(id)
+	}
+	for _, r := range o.ranges {
+		for _, s := range r.Spans {
+			bytes += len(s.Start) + len(s.End)
+		}
+	}
+	return bytes <= maxListedBytes
+}
+
+// tableSpans are those of the tables in which it has locks.
+func (o *owner) tableSpans() (spans []command.Span) {
+	seen := make(map[object.TableID]bool)
+	add := func(table object.TableID) {
+		if !seen[table] {
+			seen[table], spans = true, append(spans, command.TableSpan(table))
+		}
+	}
+	for i, id := range o.objects {
+		if i == 0 || id.Table() != o.objects[i-1].Table() {
+			add(id.Table())
+		}
+	}
+	for _, r := range o.ranges {
+		for _, table := range r.tables() {
+			add(table)
+		}
+	}
+	return spans
+}
