@@ -28,8 +28,8 @@ func (l *advisoryLocks) has(lock advisory.Lock) bool {
 	return transaction || l.session[lock] > 0
 }
 
-// advisoryLock is pg_advisory_lock and its kin. A transaction that is executed again takes the locks of
-// transactions once more, which changes nothing; others must not be counted twice.
+// advisoryLock is pg_advisory_lock and its kin. A transaction that is executed again keeps its locks, and takes those of
+// transactions once more; others must not be counted twice. It takes no new one behind a savepoint, which may be gone.
 func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum, error) {
 	if s.backend.deps.Locks == nil && !strings.HasSuffix(function, "_unlock_all") {
 		return datum.Datum{}, pgerror.NotSupported("function %s here", function)
@@ -52,6 +52,15 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	case strings.Contains(function, "_unlock"):
 		return datum.NewBool(s.advisoryUnlock(lock)), nil
 	}
+	level, has := s.advisory.transaction[lock]
+	switch {
+	case s.tx.replaying && !s.tx.nested:
+		level = 0
+	case s.tx.replaying && !has:
+		return datum.Datum{}, errToldOtherwise
+	case !has:
+		level = len(s.tx.savepoints)
+	}
 	try := strings.HasPrefix(function, "pg_try_")
 	granted, err := s.takeAdvisory(lock, try)
 	switch {
@@ -61,9 +70,7 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	case !ofTransaction:
 		s.advisory.session[lock]++
 	default:
-		if _, has := s.advisory.transaction[lock]; !has {
-			s.advisory.transaction[lock] = len(s.tx.savepoints)
-		}
+		s.advisory.transaction[lock] = level
 	}
 	if try {
 		return datum.NewBool(granted), nil

@@ -30,6 +30,7 @@ type step struct {
 	sum    uint64 // of the rows
 	tag    string
 	failed string // why it has failed: a savepoint took it back
+	nested bool   // there were savepoints
 	// savepoint, where it is not nil, is what was done to a savepoint, in place of a statement.
 	savepoint func(*execute.Transaction) error
 }
@@ -66,7 +67,7 @@ func (s *Session) record(r *running, tag string, err error) {
 	if size <= maxStepBytes && !s.tx.shares(r.st) {
 		weight += dialect.Weight(context.Background(), r.st.text) + planWeight(r.st.plan)
 	}
-	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err)}, size, weight)
+	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err), nested: len(s.tx.savepoints) > 0}, size, weight)
 }
 
 // lastSteps are looked through for a statement that was executed before.
@@ -219,6 +220,7 @@ func (s *Session) replayOnce(ctx context.Context) error {
 			}
 			continue
 		}
+		s.tx.nested = was.nested
 		r := running{s: s, st: &was.st, params: was.params, replayed: true}
 		tag, err := r.toEnd(ctx)
 		if err != nil && (conflicts(err) || was.failed == "") {

@@ -50,6 +50,7 @@ type transaction struct {
 	held       memory.Hold // for steps
 	replays    int
 	replaying  bool // the client hears nothing
+	nested     bool // of the step that is executed again
 	fixed      bool
 	inStep     bool // the last statement that was started is a step
 

@@ -68,6 +68,9 @@ func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
 	if !s.actor().Superuser {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
 	}
+	if err := s.once(); err != nil {
+		return datum.Null, err
+	}
 	var only [3]int64
 	for i := range args {
 		only[i] = args[i].Int()

@@ -1,0 +1,124 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/memory"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+)
+
+// loopback is the transport of a node without others, which calls itself.
+type loopback map[uint16]func(context.Context, object.NodeID, []byte) ([]byte, error)
+
+func (loopback) Node() object.NodeID { return "one" }
+
+func (l loopback) Handle(method uint16, h func(context.Context, object.NodeID, []byte) ([]byte, error)) {
+	l[method] = h
+}
+
+func (l loopback) Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error) {
+	return l[method](ctx, to, req)
+}
+
+// withAdvisoryLocks makes a backend with advisory locks, and a table.
+func withAdvisoryLocks(t *testing.T, w *memory.World) (main, other *client) {
+	node := loopback{}
+	locks, err := advisory.New(advisory.Config{
+		Transport: node, Incarnation: 1, Lease: time.Hour, Nodes: func() []object.NodeID { return []object.NodeID{"one"} },
+		Leads: func() (uint64, bool) { return 1, true }, Confirm: func(context.Context) error { return nil },
+		AskLeader: func(ctx context.Context, method uint16, req []byte) ([]byte, error) {
+			return node.Call(ctx, "one", method, req)
+		},
+		Deadlock: func(context.Context, object.TransactionID, []advisory.Wait) error { return nil },
+		End:      func(uint32, *pgerror.Error) {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(locks.Close)
+	b := newBackend(t, w, Config{})
+	b.deps.Locks = locks
+	main, other = connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 0), (3, 0)")
+	return main, other
+}
+
+// advisoryHeld lists the keys of a session's advisory locks, each as often as it has to be given up.
+func advisoryHeld(c *client) string {
+	l := &c.s.(*Session).advisory
+	var keys []uint32
+	for lock, n := range l.session {
+		keys = append(keys, slices.Repeat([]uint32{lock.Key.Object}, n)...)
+	}
+	for lock := range l.transaction {
+		keys = append(keys, lock.Key.Object)
+	}
+	slices.Sort(keys)
+	return fmt.Sprint(keys)
+}
+
+// TestReplayAdvisoryLocks holds that a transaction which is executed again has the advisory locks that its statements say.
+func TestReplayAdvisoryLocks(t *testing.T) {
+	const lock = "SELECT pg_advisory_xact_lock(n) FROM t WHERE id = 1 AND _revision > 0"
+	for _, c := range []struct {
+		name, before, other, after string
+		fails                      bool
+		held                       string
+	}{
+		{"the same lock", lock, "UPDATE t SET n = n", "", false, "[1]"},
+		{"the same lock behind a savepoint", "SAVEPOINT a; " + lock, "UPDATE t SET n = n", "ROLLBACK TO a", false, "[]"},
+		{"a lock that was given up", "SAVEPOINT a; " + lock + "; ROLLBACK TO a; RELEASE a", "UPDATE t SET n = n", "", true, "[]"},
+		{"another lock before a savepoint", lock + "; SAVEPOINT a", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
+		{"a lock that was taken later", lock + "; SAVEPOINT a; SELECT pg_advisory_xact_lock(7)", "UPDATE t SET n = 7", "ROLLBACK TO a", false, "[1 7]"},
+		{"another answer", "SELECT pg_try_advisory_xact_lock(n) FROM t WHERE id = 1", "SELECT pg_advisory_lock(7); UPDATE t SET n = 7", "", true, "[]"},
+		{"a lock of the session", "SELECT pg_advisory_lock(n) FROM t WHERE id = 1 AND _revision > 0", "UPDATE t SET n = n", "", true, "[1]"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			main, other := withAdvisoryLocks(t, memory.New(1))
+			main.do(t, "BEGIN; "+c.before)
+			other.do(t, c.other)
+			err := main.query(t.Context(), "SELECT n FROM t WHERE id = 2; "+c.after)
+			if held := advisoryHeld(main); (err != nil) != c.fails || err != nil && !conflicts(err) || held != c.held {
+				t.Errorf("it has %s: %v", held, err)
+			}
+		})
+	}
+}
+
+// signalCount are peers that count signals.
+type signalCount int
+
+func (*signalCount) Activity(context.Context) ([]pgcatalog.Activity, error) {
+	return []pgcatalog.Activity{{PID: 9}}, nil
+}
+
+func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
+	*n++
+	return true, nil
+}
+
+// TestReplayRepeatsNoEffect holds that a transaction is not executed again where that would repeat an effect outside of it, or
+// have it for the first time.
+func TestReplayRepeatsNoEffect(t *testing.T) {
+	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
+		for _, when := range []string{"n >= 0", "n > 0"} {
+			b, signals := newBackend(t, memory.New(1), Config{}), new(signalCount)
+			b.deps.Peers = signals
+			main, other := connect(t, b, nil), connect(t, b, nil)
+			other.do(t, "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+			main.do(t, "BEGIN; SELECT FROM t WHERE id = 1 AND CASE WHEN "+when+" THEN "+call+" IS NULL ELSE false END; UPDATE t SET n = 1 WHERE id = 2")
+			other.do(t, "UPDATE t SET n = 7 WHERE id = 1")
+			*signals = 0
+			if err := main.query(t.Context(), "COMMIT"); sqlState(err) != pgerror.SerializationFailure || *signals > 0 {
+				t.Errorf("%s where %s: %d signals by COMMIT: %v", call, when, *signals, err)
+			}
+		}
+	}
+}
