@@ -69,6 +69,7 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	case !granted:
 	case !ofTransaction:
 		s.advisory.session[lock]++
+		s.effects.lock(lock)
 	default:
 		s.advisory.transaction[lock] = level
 	}
@@ -141,6 +142,7 @@ func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
 		s.notice("WARNING", pgerror.Warning, "you don't own a lock of type "+mode)
 		return false
 	}
+	s.effects.unlock(lock, 1)
 	if l.session[lock]--; l.session[lock] == 0 {
 		delete(l.session, lock)
 		if !l.has(lock) {
@@ -154,7 +156,8 @@ func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
 func (s *Session) unlockSession() {
 	l := &s.advisory
 	var left []advisory.Lock
-	for lock := range l.session {
+	for lock, times := range l.session {
+		s.effects.unlock(lock, times)
 		if delete(l.session, lock); !l.has(lock) {
 			left = append(left, lock)
 		}

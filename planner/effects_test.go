@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/notify"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/memory"
@@ -89,6 +92,87 @@ func TestReplayAdvisoryLocks(t *testing.T) {
 				t.Errorf("it has %s: %v", held, err)
 			}
 		})
+	}
+}
+
+// changeOnce has another session change something before the first commit.
+func changeOnce(t *testing.T, w *memory.World, other *client, sql string) {
+	var done atomic.Bool
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "transact" && !done.Swap(true) {
+			other.do(t, sql)
+		}
+		return nil
+	})
+}
+
+// TestRestartAdvisoryLocks holds that a statement which is started over takes, and gives up, a lock of the session once.
+func TestRestartAdvisoryLocks(t *testing.T) {
+	for _, c := range []struct{ call, held string }{
+		{"pg_try_advisory_lock(5)", "[5]"},
+		{"pg_try_advisory_lock(n)", "[7]"},
+		{"CASE WHEN pg_try_advisory_lock(5) THEN pg_advisory_unlock(5) END", "[]"},
+	} {
+		w := memory.New(1)
+		main, other := withAdvisoryLocks(t, w)
+		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+		err := main.query(t.Context(), "INSERT INTO t SELECT 4, n FROM t WHERE id = 1 AND "+c.call)
+		if held := advisoryHeld(main); err != nil || held != c.held {
+			t.Errorf("%s: it has %s: %v", c.call, held, err)
+		}
+	}
+}
+
+// TestRestartUnlocksOnce holds that a statement is not started over which has given up a lock: others may have had it since.
+func TestRestartUnlocksOnce(t *testing.T) {
+	w := memory.New(1)
+	main, _ := withAdvisoryLocks(t, w)
+	other := connect(t, newBackend(t, w, Config{}), nil) // of another node, which does not wait for the statement
+	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
+	var reads atomic.Int32
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "read" && reads.Add(1) == 1 {
+			other.do(t, "ALTER TABLE t ADD COLUMN x int")
+		}
+		return nil
+	})
+	err := main.query(t.Context(), "SELECT n FROM t WHERE id = (SELECT pg_advisory_unlock(5)::int)")
+	if held := advisoryHeld(main); sqlState(err) != pgerror.SerializationFailure || held != "[5]" {
+		t.Errorf("it has %s: %v", held, err)
+	}
+}
+
+// TestRestartNotifies holds that a statement which is started over says only what its last start has said.
+func TestRestartNotifies(t *testing.T) {
+	channels, err := notify.New(notify.Config{Transport: oneNode{}, End: func(uint32, *pgerror.Error) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer channels.Close()
+	for _, changes := range []int{1, 2} { // the second one has the transaction executed again
+		w := memory.New(1)
+		b := newBackend(t, w, Config{})
+		b.deps.Channels = channels
+		main, other := connect(t, b, nil), connect(t, b, nil)
+		listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
+		listener.Listen("c")
+		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+		left, busy := changes, false
+		w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "transact" && left > 0 && !busy {
+				left, busy = left-1, true
+				other.do(t, "UPDATE t SET n = n + 1 WHERE id = 1")
+				busy = false
+			}
+			return nil
+		})
+		main.do(t, "WITH made AS (INSERT INTO t SELECT 2, n FROM t WHERE id = 1 RETURNING n) SELECT pg_notify('c', n::text) FROM made")
+		var heard []string
+		listener.Take(func(n notify.Notification) { heard = append(heard, n.Payload) })
+		listener.Close()
+		if got := strings.Join(heard, " "); got != fmt.Sprint(changes) {
+			t.Errorf("after %d changes: heard %q", changes, got)
+		}
 	}
 }
 

@@ -53,6 +53,7 @@ func (s *Session) notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
+	s.effects.notify(s.join().Events().Len(), len(s.tx.steps))
 	add := func(t *execute.Transaction) error { return t.Events().Add(s.ctx, event) }
 	if s.tx.inStep {
 		return add(s.join())

@@ -64,6 +64,7 @@ type running struct {
 	execution *execute.Execution
 	tries     int
 	since     time.Time     // of the first start
+	effects   effects       // of the newest start
 	given     bool          // a row was given out
 	count     int64         // rows that next has returned
 	at        []datum.Datum // the last of them; nil: it stands on none
@@ -164,7 +165,9 @@ func (r *running) startOnce(ctx context.Context) error {
 	if readsCommitted(s.tx.isolation) && p.ReadsAndWrites() {
 		s.join() // alone it would be serializable, and others could starve it
 	}
+	s.effects = &r.effects
 	x, joined, err := s.execute(ctx, p, params, settings)
+	s.effects = nil
 	s.audit(r.st, p, err)
 	if r.joined = joined; r.joined {
 		r.sorted = sorted(p)
@@ -221,6 +224,9 @@ func (r *running) again(ctx context.Context, err error) error {
 		return pgerror.New(pgerror.SerializationFailure, "a table is being changed again and again").
 			WithDetail("The statement did not take effect.").WithHint("Try again.")
 	}
+	if err := r.takeBackEffects(); err != nil {
+		return err
+	}
 	if r.tries > 1 {
 		select {
 		case <-time.After(min(time.Duration(r.tries)*time.Millisecond, 100*time.Millisecond)):
@@ -246,6 +252,9 @@ func (r *running) afterConflict(ctx context.Context, err error) error {
 		return err
 	}
 	r.stop()
+	if err := r.takeBackEffects(); err != nil {
+		return err
+	}
 	return r.s.replay(ctx, err)
 }
 
@@ -280,7 +289,9 @@ func (r *running) next(ctx context.Context) (row []datum.Datum, ok bool, err err
 // started again if that is needed.
 func (r *running) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
+		r.s.effects = &r.effects
 		row, ok, err := r.result.Next(ctx)
+		r.s.effects = nil
 		if err == nil {
 			r.given = r.given || ok
 			return row, ok, nil

@@ -65,6 +65,7 @@ type Session struct {
 	activity     *activity
 	temporary    temporary
 	advisory     advisoryLocks
+	effects      *effects         // of the statement that is computing; nil: none is
 	listener     *notify.Listener // nil: it never listened
 
 	tx transaction

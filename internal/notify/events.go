@@ -66,6 +66,12 @@ func (e *Events) RollbackTo(left int) {
 	e.list = e.list[:e.savepoints[left-1]]
 }
 
+// Len counts the events.
+func (e *Events) Len() int { return len(e.list) }
+
+// Truncate drops all events but the first n. No savepoint may have been made since there were n.
+func (e *Events) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
+
 // Take returns all events, without notifications that say what an earlier one says, and forgets them.
 func (e *Events) Take() []Event {
 	list := e.list[:0]
