@@ -147,7 +147,7 @@
 //
 // # MOVE
 //
-// Objects are found at one instant. Up to MaxMoveBatch of them for one partition are one
+// Objects are found at one instant, which is that of the subqueries, too. Up to MaxMoveBatch of them for one partition are one
 // request to the oracle, which logs it in as few entries as the size of the rows
 // allows. What is logged is carried out, whatever fails then; an object is never
 // lost or double, and its value does not change, so nobody sees a MOVE in its middle but

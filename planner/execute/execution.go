@@ -495,10 +495,7 @@ func (e *Execution) Close() {
 		e.rows = nil
 	}
 	e.run.Close()
-	if e.snapshot != nil && e.snapshot.single {
-		e.snapshot.leave()
-	}
-	e.snapshot = nil
+	e.leaveInstant()
 	e.env.LimitWork(0) // drops what is cached
 	e.held.Release()
 	if e.touches != nil {

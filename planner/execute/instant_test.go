@@ -40,3 +40,31 @@ func TestEntriesAndRowsOfOneInstant(t *testing.T) {
 		}
 	}
 }
+
+// TestMoveFindsAtOneInstant holds that a MOVE and its subqueries read one state. In each, one row meets the condition.
+func TestMoveFindsAtOneInstant(t *testing.T) {
+	for _, where := range []string{
+		"a = (SELECT max(a) FROM g)",
+		"id = 2 AND a = (SELECT max(a) FROM g)",
+		"id = 2 + (SELECT max(a) FROM g) - (SELECT a FROM g WHERE id = 2)",
+	} {
+		for nth := int64(1); nth <= 8; nth++ {
+			f := newFixture(t)
+			f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
+			f.run("INSERT INTO g VALUES (1, 1), (2, 2)")
+			f.run("MOVE g WHERE true TO PARTITION 1")
+			var reads atomic.Int64
+			f.w.SetHook(func(step string, _ object.PartitionID) error {
+				if step == "read" && reads.Add(1) == nth {
+					f.must(nil, "UPDATE g SET a = a + 10")
+				}
+				return nil
+			})
+			f.run("MOVE g WHERE " + where + " TO PARTITION 2")
+			f.w.SetHook(nil)
+			if got := f.must(nil, "SELECT id FROM g WHERE _partition = 2"); got != "2" {
+				t.Errorf("%s, changed before read %d: moved %q", where, nth, got)
+			}
+		}
+	}
+}

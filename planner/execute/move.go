@@ -119,6 +119,7 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all boo
 		}
 		ids = []object.ID{objects.Spans[0].Start}
 	}
+	s.e.leaveInstant()
 	for _, id := range ids {
 		if s.m.Groups {
 			id = s.m.Table.DirectoryID(id)
@@ -147,6 +148,7 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 	defer input.Close()
 	for {
 		row, ok, err := input.Next(ctx)
+		s.e.leaveInstant() // all partitions have begun; who searches again wants to see what has been moved
 		if !ok {
 			return err
 		}
@@ -191,6 +193,9 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 		Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&p),
 		Context: s.e.context(&s.m.Program), Limit: -1, ChunkBytes: s.e.x.cfg.ChunkBytes,
 	}
+	if s.e.snapshot != nil { // that of its subqueries
+		objects = s.e.inSnapshot(t, objects)
+	}
 	if objects.Spans == nil {
 		if len(objects.IDs) == 0 {
 			return operator.None{}, nil
@@ -204,12 +209,18 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 	read.Spans = objects.Spans
 	var parts []object.PartitionID
 	for i := range s.snap.Partitions {
-		if id := s.snap.Partitions[i].ID; id != s.to || s.repins() { // what is there needs no move
+		id := s.snap.Partitions[i].ID
+		if s.e.snapshot != nil && !slices.Contains(s.e.snapshot.parts, id) {
+			continue
+		}
+		if id != s.to || s.repins() { // what is there needs no move
 			parts = append(parts, id)
 		}
 	}
 	s.e.facts.takesPart(parts)
-	return s.e.scan(t, read, len(p.Project), nil, parts), nil
+	scan := s.e.scan(t, read, len(p.Project), nil, parts)
+	scan.from(s.e.snapshot)
+	return scan, nil
 }
 
 func (s *moveSearch) candidate(row []datum.Datum) (candidate, error) {

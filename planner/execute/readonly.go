@@ -110,6 +110,14 @@ func (e *Execution) takeInstant(ctx context.Context) error {
 	return nil
 }
 
+// leaveInstant has scans from now on read the newest state.
+func (e *Execution) leaveInstant() {
+	if e.snapshot != nil && e.snapshot.single {
+		e.snapshot.leave()
+	}
+	e.snapshot = nil
+}
+
 // snapshotOf is the state that scans of a table read; nil: the newest. Nobody else writes a session's temporary tables,
 // so a READ ONLY transaction may write them, and sees what it has written.
 func (e *Execution) snapshotOf(t *catalog.Table) *KeptSnapshot {

@@ -85,7 +85,7 @@ func (p *Plan) simple(s Stage) bool {
 }
 
 // source is the query that a statement returns or writes by; nil where it has none. It returns false for a statement that
-// is neither a query nor a write of rows.
+// is neither a query nor a write or move of rows.
 func (p *Plan) source() (Stage, bool) {
 	switch r := p.Root.(type) {
 	case *Query:
@@ -94,7 +94,7 @@ func (p *Plan) source() (Stage, bool) {
 		return r.Source, true
 	case *ModifyRows:
 		return r.Source, true
-	case *Modify:
+	case *Modify, *Move:
 		return nil, true
 	}
 	return nil, false
@@ -113,7 +113,8 @@ func (p *Plan) ReadsSeveral() bool {
 		return false
 	}
 	scans := 0
-	if _, modifies := p.Root.(*Modify); modifies {
+	switch p.Root.(type) {
+	case *Modify, *Move:
 		scans = 1
 	}
 	p.eachScan(source, func(_ *Scan, again bool) {
