@@ -308,9 +308,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.optimizer.Finish(queried); err != nil {
 		return err
 	}
-	if e, ok := p.Root.(*plan.Explain); ok && e.Analyze {
-		p.LocksRows = queried.LocksRows
-	}
+	p.LocksRows = p.Executed().LocksRows
 	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // the optimizer may have given up looking for a better plan
 		return context.Cause(b.Context)
 	}
