@@ -308,7 +308,8 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.optimizer.Finish(queried); err != nil {
 		return err
 	}
-	p.LocksRows = p.Executed().LocksRows
+	queried.NoteEntries()
+	p.LocksRows, p.ReadsEntries = p.Executed().LocksRows, p.Executed().ReadsEntries
 	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // the optimizer may have given up looking for a better plan
 		return context.Cause(b.Context)
 	}

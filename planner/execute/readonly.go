@@ -130,7 +130,7 @@ func (e *Execution) snapshotOf(t *catalog.Table) *KeptSnapshot {
 // readsByIndex reports whether the statement reads entries of a global index, and then their rows.
 func (e *Execution) readsByIndex() bool {
 	_, query := e.plan.Root.(*plan.Query)
-	return query && e.plan.ByGlobalIndex() || e.plan.ReadsEntries()
+	return query && e.plan.ByGlobalIndex() || e.plan.ReadsEntries
 }
 
 // inSnapshot is what a scan of the transaction's snapshot reads. Objects may have moved

@@ -56,6 +56,9 @@ type Plan struct {
 	Reads bool
 	// LocksRows says that there is a LockRows stage.
 	LocksRows bool
+	// ReadsEntries says that a scan, wherever it stands, finds its rows by a global index and does not lock them. That is
+	// two reads, which have to be of one instant.
+	ReadsEntries bool
 	// Cacheable says that the plan may be kept by its text and parameter types as
 	// long as Tables are current. Schema changes are bound anew each time.
 	Cacheable bool

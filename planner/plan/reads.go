@@ -196,14 +196,13 @@ func (p *Plan) ByGlobalIndex() bool {
 	return false
 }
 
-// ReadsEntries reports whether any scan of a statement, wherever it stands, finds its rows by a global index and does not lock
-// them. That is two reads, which have to be of one instant.
-func (p *Plan) ReadsEntries() (found bool) {
-	p = p.Executed()
+// NoteEntries sets ReadsEntries, when all stages are there.
+func (p *Plan) NoteEntries() {
 	if source, ok := p.source(); ok {
-		p.eachScan(source, func(s *Scan, _ bool) { found = found || s.Access.Entries != nil && s.Lock == nil })
+		p.eachScan(source, func(s *Scan, _ bool) {
+			p.ReadsEntries = p.ReadsEntries || s.Access.Entries != nil && s.Lock == nil
+		})
 	}
-	return found
 }
 
 // LockOf is how a query locks what it reads; nil: not at all.
