@@ -26,7 +26,10 @@ func (r *catalogRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if r.e.settings.Catalog == nil {
 			return nil, false, nil
 		}
-		r.pull, r.stop = iter.Pull2(r.e.settings.Catalog().Rows(r.table, r.equal()))
+		if r.e.source == nil {
+			r.e.source = r.e.settings.Catalog()
+		}
+		r.pull, r.stop = iter.Pull2(r.e.source.Rows(r.table, r.equal()))
 	}
 	if err := operator.Alive(ctx); err != nil {
 		return nil, false, err

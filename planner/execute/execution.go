@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -27,6 +28,7 @@ type Execution struct {
 	// snapshot is what all scans read: the transaction's, or that of a statement with several; nil:
 	// each reads the newest state.
 	snapshot *KeptSnapshot
+	source   *pgcatalog.Source // what all relations of the catalog are computed from; nil until one is read
 	env      expr.Env
 	seed     uint64 // drawn when a program wants random values
 	run      operator.Runtime

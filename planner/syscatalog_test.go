@@ -1,0 +1,20 @@
+package planner
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/planner/execute/memory"
+)
+
+// TestCatalogOfOneState holds that all relations of the catalog which a statement reads are of one state.
+func TestCatalogOfOneState(t *testing.T) {
+	b := newBackend(t, memory.New(1), Config{})
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	main.do(t, `BEGIN; DECLARE c CURSOR FOR
+		SELECT count(*) FROM pg_class WHERE relname = 'u' UNION ALL SELECT count(*) FROM pg_attribute WHERE attname = 'of_u'; FETCH c`)
+	other.do(t, "CREATE TABLE u (of_u int)")
+	if out := main.do(t, "FETCH c"); !strings.Contains(out, "\n0\n") {
+		t.Errorf("columns of a table that is not there: %s", out)
+	}
+}
