@@ -57,8 +57,8 @@ func (in *insertion) insertRows(ctx context.Context) error {
 	e, n := in.e, in.n
 	in.serial = func(column int) (int64, error) {
 		v, err := in.draw(ctx, column)
-		if err == nil && e.settings.Generated != nil {
-			e.settings.Generated(n.Table.Columns[column].Sequence, v)
+		if err == nil {
+			e.settings.generated(n.Table.Columns[column].Sequence, v)
 		}
 		return v, err
 	}

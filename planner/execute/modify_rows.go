@@ -108,6 +108,7 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 		if err != nil {
 			return err
 		}
+		f.e.settings.generated(f.m.Table.Columns[c].Sequence, v)
 		row[c] = datum.NewInt(v)
 	}
 	encoded, err := f.m.NewRow(&f.e.env, row)

@@ -46,6 +46,13 @@ func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.
 	return values, err
 }
 
+// generated tells the session of a value that a sequence has given to a column.
+func (s *Settings) generated(sequence object.OID, value int64) {
+	if s.Generated != nil {
+		s.Generated(sequence, value)
+	}
+}
+
 // sequenceRow is what SELECT ... FROM a sequence tells.
 func (e *Execution) sequenceRow(ctx context.Context, sequence object.OID) ([][]datum.Datum, error) {
 	p, err := e.x.SequencePosition(ctx, e.tx, sequence)

@@ -168,3 +168,12 @@ alter sequence s1_id_seq owned by none;
 select pg_get_serial_sequence('s1','id');
 drop table s1, s2;
 drop sequence s1_id_seq;
+
+-- A value that an UPDATE draws is the session's last one.
+CREATE TABLE drawn_again (id int PRIMARY KEY, n serial);
+INSERT INTO drawn_again VALUES (1);
+UPDATE drawn_again SET n = DEFAULT;
+SELECT lastval(), currval('drawn_again_n_seq');
+INSERT INTO drawn_again VALUES (1) ON CONFLICT (id) DO UPDATE SET n = DEFAULT;
+SELECT lastval(), currval('drawn_again_n_seq');
+DROP TABLE drawn_again;
