@@ -168,7 +168,7 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 	if len(c.keys)+len(c.referrers) == 0 {
 		return nil
 	}
-	if e.plan.Changes() || e.cascades { // another write may bring the parent, or take the children away
+	if e.plan.Changes() || e.cascades || e.upserts { // another write may bring the parent, or take the children away
 		e.unchecked = append(e.unchecked, uncheckedRows{c, changes})
 		return nil
 	}

@@ -41,6 +41,7 @@ type Execution struct {
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
 	cascades bool        // it is the action of a foreign key
+	upserts  bool        // it updates rows, and then creates others (see upsert)
 	refills  bool        // it is a part of a schema change (see refill)
 	ended    bool
 	outdated bool // a row that it has read without a lock has changed since (plan.Lock, plan.LockRows)

@@ -54,3 +54,13 @@ UPDATE step SET done = 'b' WHERE done = 'a';
 COMMIT;
 SELECT w.*, done FROM ware w, step ORDER BY id;
 DROP TABLE board, shelf, ware, step;
+
+-- Foreign keys are judged when all rows of an upsert are written.
+CREATE TABLE upsert_tree (id int PRIMARY KEY, parent int REFERENCES upsert_tree ON UPDATE CASCADE);
+INSERT INTO upsert_tree VALUES (1, NULL), (2, 1);
+INSERT INTO upsert_tree VALUES (4, NULL), (1, 4) ON CONFLICT (id) DO UPDATE SET id = 10, parent = excluded.parent RETURNING *;
+INSERT INTO upsert_tree VALUES (5, NULL), (10, 6) ON CONFLICT (id) DO UPDATE SET id = 20, parent = excluded.parent;
+INSERT INTO upsert_tree VALUES (5, 6), (10, NULL) ON CONFLICT (id) DO UPDATE SET id = 20;
+INSERT INTO upsert_tree VALUES (10, NULL), (5, 10) ON CONFLICT (id) DO UPDATE SET id = 20;
+SELECT * FROM upsert_tree ORDER BY id;
+DROP TABLE upsert_tree;
