@@ -81,7 +81,7 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 		}
 		rest := *w
 		rest.Spans = result.Rest
-		rest.Context.Seed++
+		rest.Context.Reseed(0)
 		w = &rest
 	}
 }

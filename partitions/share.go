@@ -119,7 +119,7 @@ func (s *splitter) write(index int, w *command.Write) {
 		if to > from {
 			some := *w
 			some.Targets = w.Targets[from:to:to]
-			some.Context.Seed += uint64(from)
+			some.Context.Reseed(uint64(from))
 			s.add(index, from, &some)
 			s.bytes += bytes
 		}
@@ -223,7 +223,7 @@ func restOf(c *chunk, v *command.Vote) *chunk {
 		}
 		w := *c.part.Writes[i]
 		w.Spans = result.Rest
-		w.Context.Seed++
+		w.Context.Reseed(0)
 		index := i
 		if c.writes != nil {
 			index = c.writes[i]

@@ -3,6 +3,7 @@ package command
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -89,6 +90,16 @@ type Context struct {
 	// Seed feeds random() and gen_random_uuid(): the same command gives the same
 	// values on each replica.
 	Seed uint64
+}
+
+// Reseed gives the nth piece of some work random values of its own. Pieces that are cut again get none of each other's.
+// Zero stays: nothing is drawn then.
+func (c *Context) Reseed(n uint64) {
+	if c.Seed != 0 {
+		whole := expr.NewRand(c.Seed)
+		piece := expr.NewRand(whole.Uint64() + n)
+		c.Seed = piece.Uint64()
+	}
 }
 
 // Result is the answer to a Write.

@@ -325,6 +325,7 @@ func (w *writing) evaluate(ctx context.Context, from Snapshot, g group, e *comma
 		}
 		rest := *cmd
 		rest.Spans = a.got.Result.Rest
+		rest.Context.Reseed(0)
 		a.spans = readSpans(cmd.Spans, rest.Spans[0].Start, false)
 		if out = append(out, a); a.got.Err != nil {
 			return out
@@ -445,7 +446,7 @@ func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.
 		Table: w.table.ID, Spans: a.spans, Program: w.cmd.Program, Context: w.cmd.Context, Print: a.got.Print,
 		Home: w.cmd.Home, Lookup: w.cmd.Lookup,
 	}}
-	r.Context.Seed = seedFor(r.Context.Seed, a.group.part)
+	r.Context.Reseed(uint64(a.group.part))
 	if !w.tx.noteRange(w.table, r, true) {
 		return w.tx.conflict(&command.Conflict{Table: w.table.ID})
 	}

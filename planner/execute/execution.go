@@ -531,6 +531,7 @@ func (e *Execution) context(p *plan.Program) command.Context {
 			e.seed = e.x.cfg.Rand() | 1
 		}
 		c.Seed = e.seed
+		c.Reseed(0)
 		e.seed += 2
 	}
 	return c

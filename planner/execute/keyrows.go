@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/memory"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -238,7 +237,7 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 		}
 		read := r.read
 		read.Targets = r.targets(make([]command.Target, 0, len(g.at)), g)
-		read.Context.Seed = seedFor(read.Context.Seed, g.part)
+		read.Context.Reseed(uint64(i))
 		if r.tx != nil {
 			var ended error
 			if read.View, ended = r.tx.viewOf(ctx, g, read.Targets); ended != nil {
@@ -361,11 +360,6 @@ func (r *keyRows) drop() {
 func (r *keyRows) Close() {
 	r.drop()
 	r.begun = true
-}
-
-// seedFor makes the seeds of one statement's parts differ.
-func seedFor(seed uint64, p object.PartitionID) uint64 {
-	return seed ^ uint64(p)*0x9e3779b97f4a7c15
 }
 
 // DecodeInPlace implements operator.Encoded.

@@ -45,9 +45,10 @@ type lockingRows struct {
 	first   int64 // the number of rows that are needed; -1: all
 	memory  operator.Memory
 
-	kept *operator.Kept
-	ids  []object.ID // of the kept rows
-	turn uint64      // of what the transaction has written, when they were read
+	kept  *operator.Kept
+	ids   []object.ID // of the kept rows
+	turn  uint64      // of what the transaction has written, when they were read
+	takes uint64      // calls of take
 }
 
 func (e *Execution) openLocking(s *plan.Scan, objects plan.Objects, read command.Read, first int64) (operator.Rows, error) {
@@ -202,8 +203,10 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	for i := range list {
 		ids[i] = list[i].id
 	}
-	read := r.tx.print.Mark()
-	found, err := r.e.readLocked(ctx, r.tx, r.s, ids, r.read, r.width, r.s.Columns)
+	read, batch := r.tx.print.Mark(), r.read
+	batch.Context.Reseed(r.takes)
+	r.takes++
+	found, err := r.e.readLocked(ctx, r.tx, r.s, ids, batch, r.width, r.s.Columns)
 	if err != nil {
 		return err
 	}

@@ -90,7 +90,7 @@ func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order [
 	r := &scanRows{x: e.x, run: &e.run, f: e.facts, tx: e.tx, table: t, width: width, order: order, held: &e.held}
 	for _, p := range parts {
 		s := &stream{part: p, read: read}
-		s.read.Context.Seed = seedFor(read.Context.Seed, p)
+		s.read.Context.Reseed(uint64(p))
 		r.streams = append(r.streams, s)
 	}
 	return r

@@ -293,11 +293,11 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 // part is the command for one partition of several, or for several objects.
 func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
 	part := w.cmd
-	part.Context.Seed = seedFor(w.cmd.Context.Seed, g.part)
+	part.Context.Reseed(uint64(g.part))
 	if part.Spans = w.ranges.spans; w.ranges.spans != nil {
 		return &part, nil
 	}
-	part.Context.Seed += uint64(g.at[0]) // a partition may be asked in pieces
+	part.Context.Reseed(uint64(g.at[0])) // a partition may be asked in pieces
 	part.Targets = make([]command.Target, len(g.at))
 	for n, i := range g.at {
 		if err := look(ctx, n); err != nil {
