@@ -359,7 +359,7 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		return err
 	}
 	planner := optimize.Planner{Folder: &expr.Folder{Interrupt: ctx}}
-	program := plan.Program{Params: true}
+	program := plan.Program{Params: true, Volatile: action == catalog.SetDefault}
 	access, err := planner.Restrict(&program, child, nil, where)
 	if err != nil {
 		return err

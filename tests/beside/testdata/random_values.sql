@@ -25,3 +25,11 @@ CREATE TABLE drawn_keys (id uuid PRIMARY KEY);
 INSERT INTO drawn_keys SELECT gen_random_uuid() FROM generate_series(1, 6000);
 UPDATE drawn_keys SET id = gen_random_uuid();
 DROP TABLE drawn_keys;
+
+CREATE TABLE drawn_parents (id int PRIMARY KEY);
+CREATE TABLE drawn_children (id int PRIMARY KEY, parent int DEFAULT floor(random() * 100) REFERENCES drawn_parents ON DELETE SET DEFAULT);
+INSERT INTO drawn_parents SELECT generate_series(0, 199);
+INSERT INTO drawn_children SELECT g, g FROM generate_series(100, 199) g;
+DELETE FROM drawn_parents WHERE id >= 100;
+SELECT count(DISTINCT parent) > 30 FROM drawn_children;
+DROP TABLE drawn_children, drawn_parents;
