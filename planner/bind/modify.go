@@ -397,7 +397,7 @@ func (a *assigner) column(name ast.Ident) (int, error) {
 
 // columnsOf binds (a, b) = (SELECT x, y ...).
 func (a *assigner) columnsOf(names []ast.Ident, value *ast.Subquery) error {
-	values, err := a.binder.rowQuery(value, len(names), a.place)
+	values, err := a.binder.rowQuery(value, len(names), a.place, a.target)
 	if err != nil {
 		return err
 	}

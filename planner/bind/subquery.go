@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -206,8 +207,17 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 
 // compareOnce is compareQuery for a query that knows nothing of the row. Its row is one value, so keys can be found by it.
 func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *outerValues) (expr.Expr, error) {
-	base := b.optimizer.Columns(len(values))
-	names, fields := make([]string, len(values)), make([]expr.Expr, len(values))
+	right, err := b.fieldsOfQuery(q, known)
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewRowCompare(op, values, right)
+}
+
+// fieldsOfQuery are the columns of a query's only row, as fields of one value.
+func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error) {
+	base := b.optimizer.Columns(len(q.columns))
+	names, fields := make([]string, len(q.columns)), make([]expr.Expr, len(q.columns))
 	for i, c := range q.columns {
 		names[i], fields[i] = c.Name, expr.NewColumn(base+i, c.Type, c.Name)
 	}
@@ -216,27 +226,39 @@ func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *out
 		return nil, err
 	}
 	one := &logical.Select{From: &logical.Subquery{Base: base, Query: q.meaning}, Output: []logical.Column{{Expr: row}}}
-	if row, err = b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: one}, datum.Record, known, nil); err != nil {
+	if row, err = b.queryValue(logical.Expression{Kind: plan.ScalarSubquery, Query: one, KeepsLast: true}, datum.Record, known, nil); err != nil {
 		return nil, err
 	}
 	b.repeats(row)
-	right := make([]expr.Expr, len(values))
+	values := make([]expr.Expr, len(q.columns))
 	for i, c := range q.columns {
-		if right[i], err = expr.NewField(row, i, c.Name, c.Type); err != nil {
+		if values[i], err = expr.NewField(row, i, c.Name, c.Type); err != nil {
 			return nil, err
 		}
 	}
-	return expr.NewRowCompare(op, values, right)
+	return values, nil
 }
 
-// rowQuery binds a query of several columns as that many values.
-func (b *Binder) rowQuery(e *ast.Subquery, count int, p *Clause) ([]expr.Expr, error) {
+// rowQuery binds a query of several columns as that many values for a row of target. Each is a query of its own, of which
+// joins can be made, unless these could come to different rows.
+func (b *Binder) rowQuery(e *ast.Subquery, count int, p *Clause, target *written) ([]expr.Expr, error) {
 	q, known, err := b.inner(e.Query, e, p)
 	if err != nil {
 		return nil, err
 	}
 	if len(q.columns) != count {
 		return nil, pgerror.New(pgerror.SyntaxError, "number of columns does not match number of values").At(e.Position())
+	}
+	repeatable := b.optimizer.Repeatable(q.meaning)
+	if !repeatable && len(known.Params) > 0 { // it is run anew for each row, also with the same values
+		for _, k := range target.table.PrimaryKey {
+			c := &target.table.Columns[k]
+			known.Params, known.Args = append(known.Params, b.optimizer.Outer(c.Type)), append(known.Args, expr.NewColumn(target.base+k, c.Type, c.Name))
+		}
+	}
+	if !repeatable || optimize.Chooses(q.meaning) {
+		values, err := b.fieldsOfQuery(&q, known)
+		return values, At(err, e)
 	}
 	values := make([]expr.Expr, count)
 	for i, c := range q.columns {

@@ -18,6 +18,8 @@ type Expression struct {
 	Operands []*expr.Param
 	// Repeated says that it stands in several places, so that no join can take its place.
 	Repeated bool
+	// KeepsLast is as in plan.Subquery.
+	KeepsLast bool
 	// Joined says that the optimizer has made a join of it: there is no such expression any more.
 	Joined bool
 }

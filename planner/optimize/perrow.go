@@ -89,7 +89,7 @@ func (r *perRow) expression(x expr.Expr) (expr.Expr, error) {
 // joins reports whether join makes a join of a query: by groups, or with a row by its key where these are nil.
 func (p *Planner) joins(x *expr.Subquery) (groups *grouped, ok bool, err error) {
 	e := p.expressions[x.Number]
-	if e.Repeated || !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.repeatable(e.Query) {
+	if e.Repeated || !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.Repeatable(e.Query) {
 		return nil, false, nil
 	}
 	switch {
@@ -214,7 +214,7 @@ func (j *joining) byGroup(tree node, groups *grouped) (node, error) {
 // it has to run for each.
 func (j *joining) lateral(r *logical.Join, left node) (node, error) {
 	s, ok := r.Right.(*logical.Subquery)
-	if !ok || r.Kind != plan.InnerJoin && r.Kind != plan.LeftJoin || len(s.Params) == 0 || !s.Query.Grouped || r.On != nil && !alwaysTrue(r.On) || !j.planner.repeatable(s.Query) {
+	if !ok || r.Kind != plan.InnerJoin && r.Kind != plan.LeftJoin || len(s.Params) == 0 || !s.Query.Grouped || r.On != nil && !alwaysTrue(r.On) || !j.planner.Repeatable(s.Query) {
 		return nil, nil
 	}
 	q, err := flat(s.Query)

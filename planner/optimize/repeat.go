@@ -2,13 +2,14 @@ package optimize
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// repeatable reports whether a query is known to give the same rows again for the same parameters, and to do nothing else.
-func (p *Planner) repeatable(q *logical.Select) bool {
+// Repeatable reports whether a query is known to give the same rows again for the same parameters, and to do nothing else.
+func (p *Planner) Repeatable(q *logical.Select) bool {
 	if q.Any(p.changes) || q.Having != nil && p.changes(q.Having) {
 		return false
 	}
@@ -17,12 +18,31 @@ func (p *Planner) repeatable(q *logical.Select) bool {
 		!slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Expr != nil && p.changes(k.Expr) })
 }
 
+// Chooses reports whether the result of a repeatable query may depend on the order in which partitions answer: it keeps some
+// rows of several, or lists values.
+func Chooses(q *logical.Select) bool {
+	return q.Limit != nil || q.On != nil || choosesFrom(q.From) ||
+		slices.ContainsFunc(q.Aggregates, func(a *expr.Aggregate) bool { return strings.HasSuffix(a.Fn.Name, "_agg") })
+}
+
+func choosesFrom(r logical.Relation) bool {
+	switch r := r.(type) {
+	case *logical.Subquery:
+		return Chooses(r.Query)
+	case *logical.SetOperation:
+		return Chooses(r.Left) || Chooses(r.Right)
+	case *logical.Join:
+		return choosesFrom(r.Left) || choosesFrom(r.Right)
+	}
+	return false
+}
+
 // changes reports whether an expression may have another value when it is evaluated again.
 func (p *Planner) changes(x expr.Expr) bool {
 	found := expr.VolatilityOf(x) == expr.Volatile
 	expr.Walk(x, func(x expr.Expr) bool {
 		if s, ok := x.(*expr.Subquery); ok && !found {
-			found = !p.repeatable(p.expressions[s.Number].Query)
+			found = !p.Repeatable(p.expressions[s.Number].Query)
 		}
 		return !found
 	})
@@ -36,9 +56,9 @@ func (p *Planner) repeats(r logical.Relation) bool {
 	case *logical.Table:
 		return r.Lock == nil && (r.Secure == nil || !p.changes(r.Secure))
 	case *logical.Subquery:
-		return p.repeatable(r.Query)
+		return p.Repeatable(r.Query)
 	case *logical.SetOperation:
-		return p.repeatable(r.Left) && p.repeatable(r.Right)
+		return p.Repeatable(r.Left) && p.Repeatable(r.Right)
 	case *logical.Join:
 		return p.repeats(r.Left) && p.repeats(r.Right) && (r.On == nil || !p.changes(r.On))
 	}

@@ -39,6 +39,8 @@ type Subquery struct {
 	Outer  int
 	// Repeatable says that it has the same value again for the same arguments.
 	Repeatable bool
+	// KeepsLast says that it is not run again while the arguments stay the same: several expressions take fields of its value.
+	KeepsLast bool
 	// Test is the condition of Any and All, over a row of Stage.
 	Test expr.Expr
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -14,6 +15,7 @@ import (
 // subquery is what an execution knows of one.
 type subquery struct {
 	answers answers // for one that depends on the outer row
+	last    []byte  // the arguments that value is for, where such a one keeps it
 	known   bool
 	value   datum.Datum   // of a scalar one, EXISTS or an array
 	set     *set          // of ANY and ALL
@@ -31,6 +33,12 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if value, known := q.answers.find(s, args); known {
 			return value, nil
 		}
+		var last []byte
+		if s.KeepsLast {
+			if last = datum.AppendTuple(nil, args); bytes.Equal(last, q.last) {
+				return q.value, nil
+			}
+		}
 		held := r.Memory("The subquery")
 		defer held.Release()
 		params, err := r.ownParams(&held)
@@ -42,7 +50,9 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		if err := r.evaluate(s, x.Typ, &once); err != nil {
 			return datum.Datum{}, err
 		}
-		q.answers.add(r, once.value)
+		if q.answers.add(r, once.value); s.KeepsLast {
+			q.value, q.last = once.value, last
+		}
 		if size := once.value.MemoryBytes(); size > smallValue {
 			err = r.Values.Add(r.Context(), size)
 		}
