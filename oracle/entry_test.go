@@ -123,7 +123,7 @@ func TestDefaultsEnd(t *testing.T) {
 	yard := *o.cache.Catalog().Schema("yard")
 	give := func(to object.RoleID) error {
 		maker := *o.cache.Catalog().RoleByID(ann)
-		maker.SetDefaults(catalog.TableClass, yard.ID, privilege.List{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
+		maker.SetDefaults(catalog.TableClass, catalog.Scope{Schema: yard.ID}, privilege.List{{Grantee: to, Grantor: ann, Rights: privilege.Select}})
 		return o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}})
 	}
 	drop := func() error {
@@ -158,7 +158,7 @@ func TestSequencesHaveEntries(t *testing.T) {
 	o := startOracle(t)
 	ann := o.createRole("ann")
 	maker := *o.cache.Catalog().RoleByID(ann)
-	maker.SetDefaults(catalog.SequenceClass, 0, privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
+	maker.SetDefaults(catalog.SequenceClass, catalog.Scope{}, privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Usage}})
 	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
 		t.Fatal(err)
 	}

@@ -88,8 +88,11 @@ func (h *holdings) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:
 		h[heldTables] += sign
-	case catalog.SequenceClass, catalog.TypeClass, catalog.DatabaseClass:
+	case catalog.SequenceClass, catalog.TypeClass:
 		h[heldDefinitions] += sign
+	case catalog.DatabaseClass:
+		h[heldDefinitions] += sign
+		h[heldSchemas] += sign // public, which pg_database_owner owns
 	case catalog.SchemaClass:
 		h[heldSchemas] += sign
 	}

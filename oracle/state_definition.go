@@ -69,7 +69,7 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 		for _, d := range c.Change.Set {
 			if d.OID == 0 {
 				d.OID = d.Class.Number(t.newOID())
-				t.own(d.OID, d.Class, d.Schema, c.Change.Owner)
+				t.own(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), c.Change.Owner)
 			}
 			t.setDefinition(&d)
 		}
@@ -151,6 +151,9 @@ func (t *tx) removeDefinition(id object.OID) {
 	t.described(id, 0)
 	if d.Sequence != nil {
 		t.removeSequence(d.Sequence.State)
+	}
+	if d.Class == catalog.DatabaseClass {
+		t.removeDefaults(map[object.OID]bool{id: true})
 	}
 	t.catalog = true
 	t.removeEntry(id)

@@ -75,8 +75,8 @@ func (t *tx) removeEntry(id object.OID) {
 	}
 }
 
-// own makes the entry of something new in a schema, or in none, which belongs to a role.
-func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object.RoleID, comments ...catalog.Comment) {
+// own makes the entry of something new, which belongs to a role.
+func (t *tx) own(id object.OID, c catalog.Class, in catalog.Scope, owner object.RoleID, comments ...catalog.Comment) {
 	if owner == 0 {
 		owner = catalog.BootstrapRole
 	}
@@ -84,7 +84,7 @@ func (t *tx) own(id object.OID, c catalog.Class, schema object.OID, owner object
 	if role == nil {
 		role = &catalog.Role{ID: owner}
 	}
-	e := role.NewEntry(id, c, schema)
+	e := role.NewEntry(id, c, in)
 	e.Comments = comments
 	t.setEntry(e)
 }

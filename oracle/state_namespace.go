@@ -64,7 +64,7 @@ func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
 		}
 		if next.ID == 0 {
 			next.ID = t.newOID()
-			t.own(next.ID, catalog.SchemaClass, 0, c.Change.Owner)
+			t.own(next.ID, catalog.SchemaClass, catalog.Scope{Database: next.Database}, c.Change.Owner)
 		}
 		next.Version = t.tick()
 		t.schemas, t.catalog = catalog.WithSchema(t.schemas, next), true

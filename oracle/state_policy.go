@@ -102,7 +102,7 @@ func (t *tx) changePolicy(c *changePolicy) schemaAnswer {
 			}
 			if p.OID == 0 {
 				p.OID = t.newOID()
-				t.own(p.OID, catalog.PolicyClass, 0, c.Change.Owner)
+				t.own(p.OID, catalog.PolicyClass, catalog.Scope{}, c.Change.Owner)
 			}
 			next = slices.Insert(next, at, p)
 			t.setJSON(key, &p)

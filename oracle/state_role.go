@@ -100,11 +100,11 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 	}, nil
 }
 
-// defaultsStand refuses default privileges that name a schema or a role that is gone.
+// defaultsStand refuses default privileges that name a database, a schema or a role that is gone.
 func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
 	for i := range roles {
 		for _, d := range roles[i].Defaults {
-			if d.Schema != 0 && t.schemaStands(d.Schema) != nil || !t.rolesIn(d.ACL) {
+			if d.Database != 0 && t.definitions[d.Database] == nil || d.Schema != 0 && t.schemaStands(d.Schema) != nil || !t.rolesIn(d.ACL) {
 				return pgerror.New(pgerror.SerializationFailure, "what the default privileges of role \"%s\" name was dropped by another statement", roles[i].Name)
 			}
 		}
@@ -112,9 +112,9 @@ func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
 	return nil
 }
 
-// removeDefaults removes the default privileges of schemas that are gone.
+// removeDefaults removes the default privileges of schemas and databases that are gone.
 func (t *tx) removeDefaults(gone map[object.OID]bool) {
-	inGone := func(d catalog.Defaults) bool { return gone[d.Schema] }
+	inGone := func(d catalog.Defaults) bool { return gone[d.Schema] || gone[d.Database] }
 	var roles []catalog.Role
 	for i, r := range t.roles {
 		if slices.ContainsFunc(r.Defaults, inGone) {

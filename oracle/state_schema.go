@@ -236,7 +236,7 @@ func (t *tx) createTable(c *createTable) schemaAnswer {
 		}
 		j.Table = &d
 		t.setTable(&d)
-		t.own(d.OID, catalog.TableClass, d.Schema, c.Spec.Owner, c.Spec.Comments...)
+		t.own(d.OID, catalog.TableClass, t.schemaByID(d.Schema).Scope(), c.Spec.Owner, c.Spec.Comments...)
 		t.saveJob(j)
 		r.Job, r.Table, r.Created = j.ID, d.ID, true
 		return false

@@ -167,7 +167,7 @@ func (t *tx) makeSequence(table *catalog.Table, column int, owner object.RoleID)
 	s := *d.Sequence
 	s.Owner, s.Identity = catalog.ColumnRef{Table: table.OID, Column: column + 1}, c.Identity
 	d.Sequence = &s
-	t.own(d.OID, d.Class, d.Schema, owner)
+	t.own(d.OID, d.Class, t.schemaByID(d.Schema).Scope(), owner)
 	t.setDefinition(&d)
 	return d.OID
 }

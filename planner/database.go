@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -8,7 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/define"
 )
 
 // databaseViews are newest catalogs as databases have them, which sessions share.
@@ -36,23 +39,50 @@ func (v *databaseViews) view(whole *catalog.Snapshot, database object.OID) *cata
 // findTimeout bounds how long a login asks the oracle for a database that the node does not know.
 const findTimeout = time.Second
 
+// firstDatabase is what sessions of other databases call the first one.
+func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog.MaintenanceDatabase) }
+
 // findDatabase finds the database that the client names. The first one goes by every name that no other one has,
-// unless the configuration names it.
+// unless the configuration names it. Those that tools rely on are made when they are first asked for.
 func (s *Session) findDatabase(ctx context.Context) error {
 	known, name := s.backend.deps.Catalog, s.start.Database
-	d := known.Catalog().DatabaseNamed(name)
-	if first := s.backend.cfg.Database; d == nil && name != first {
+	first := s.backend.cfg.Database
+	if known.Catalog().DatabaseNamed(name) == nil && name != first {
 		ctx, cancel := context.WithTimeout(ctx, findTimeout) // it may be new
 		defer cancel()
 		_ = known.Refresh(ctx)
-		if d = known.Catalog().DatabaseNamed(name); d == nil && first != "" {
-			return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
-		}
 	}
-	if d != nil {
+	switch d := known.Catalog().DatabaseNamed(name); {
+	case d != nil:
 		s.database = d.OID
+	case name == s.backend.firstDatabase():
+	case name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase:
+		return s.makeDatabase(ctx)
+	case name == catalog.EmptyDatabase:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "database \"%s\" is not currently accepting connections", name)
+	case first != "":
+		return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
 	return nil
+}
+
+// makeDatabase makes the database that the client names, for the bootstrap role. Another client may be first.
+func (s *Session) makeDatabase(ctx context.Context) error {
+	b, name := s.backend, s.start.Database
+	client, err := b.Open(ctx, session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()})
+	if err != nil {
+		return err
+	}
+	maker := client.(*Session)
+	defer maker.Close()
+	maker.alone = true
+	err = maker.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
+	_ = b.deps.Catalog.Refresh(ctx)
+	if d := b.deps.Catalog.Catalog().DatabaseNamed(name); d != nil {
+		s.database = d.OID
+		return nil
+	}
+	return cmp.Or[error](err, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name))
 }
 
 // checkUnused refuses to drop or to rename a database that others are in. FORCE ends their sessions.

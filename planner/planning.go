@@ -122,7 +122,7 @@ func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snaps
 	return define.Statement(ctx, st.tree, bind.Config{
 		Catalog: snap, Policies: s.backend.deps.Policies, Params: st.declared,
 		Format: s.now.format, Database: s.start.Database, User: s.now.acting.name, SessionUser: s.now.owner.name, Role: s.role(),
-		Parse: dialect.Parse, Session: &s.functions,
+		Parse: dialect.Parse, Session: &s.functions, FirstDatabase: s.backend.firstDatabase(),
 		Rows:       func(t *catalog.Table) (int64, bool) { return s.backend.tableRows(ctx, t) },
 		Statistics: func(t *catalog.Table) *statistics.Table { return s.backend.statistics(ctx, t) },
 		Sampled:    s.backend.deps.Executor.Statistics().Version(), Peek: st.peek, Disabled: s.now.plan.disabled,

@@ -129,10 +129,10 @@ func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string)
 		if d := snap.DatabaseNamed(args[0]); d != nil {
 			return catalog.Need{OID: d.OID, Class: catalog.DatabaseClass}, nil
 		}
-		if args[0] != s.start.Database {
+		if args[0] != s.start.Database && args[0] != s.backend.firstDatabase() {
 			return catalog.Need{}, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", args[0])
 		}
-		return catalog.Need{OID: snap.DatabaseOID(), Class: catalog.DatabaseClass}, nil
+		return catalog.Need{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
 	}
 	if function == "has_sequence_privilege" {
 		seq, err := s.findSequence(args[0])

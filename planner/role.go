@@ -28,14 +28,16 @@ func (s *Session) logIn(ctx context.Context) error {
 		_ = known.Refresh(ctx)
 		role = known.Catalog().Role(s.start.User)
 	}
-	found := s.findDatabase(ctx)
 	switch {
 	case role == nil && s.start.Proved:
 		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" does not exist", s.start.User)
 	case role != nil && !role.Login:
 		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" is not permitted to log in", s.start.User)
-	case found != nil:
-		return found
+	}
+	if err := s.findDatabase(ctx); err != nil {
+		return err
+	}
+	switch {
 	case s.start.Reserved && (role == nil || !role.Superuser):
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").
 			WithDetail("The remaining connection slots are reserved for superusers.").

@@ -82,7 +82,7 @@ func TestSessionsBeginWithSettings(t *testing.T) {
 // The database has a name where the configuration gives it one.
 func TestDatabaseByItsName(t *testing.T) {
 	b := newBackend(t, memory.New(1), Config{Database: "app"})
-	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "postgres": pgerror.InvalidCatalogName} {
+	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
 		s, err := b.Open(t.Context(), session.Startup{User: "me", Database: database})
 		if err == nil {
 			s.Close()

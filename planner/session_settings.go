@@ -170,7 +170,7 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	switch {
 	case known == nil && !settings.Custom(key):
 		return "", "", settings.ErrUnknown(st.Name)
-	case known != nil && known.ForRoles():
+	case known != nil && (known.ForRoles() || key == settings.ReplicationRole):
 		if !s.actor().Superuser {
 			return "", "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", known.Name)
 		}

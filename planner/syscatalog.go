@@ -27,7 +27,7 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 	s.now.path.source = &pgcatalog.Source{
 		Index: s.backend.indexes.Of(snap),
 		Session: pgcatalog.Session{
-			Actor: s.now.path.of, User: s.now.acting.name, Path: s.now.path.schemas, Database: s.start.Database, FirstDatabase: s.backend.cfg.Database,
+			Actor: s.now.path.of, User: s.now.acting.name, Path: s.now.path.schemas, Database: s.start.Database, FirstDatabase: s.backend.firstDatabase(),
 			Settings: s.listSettings, Cursors: s.listCursors, Prepared: s.listPrepared, Size: s.tableSize, Statistics: s.backend.deps.Executor.Statistics().Known, LastValue: s.lastValue, Sessions: s.listActivity, Locks: s.listLocks,
 			Contention: s.listContention, Deparse: s.deparse, Placements: s.shownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access,

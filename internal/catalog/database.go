@@ -11,6 +11,13 @@ import (
 // There is one database from the beginning. Others are definitions, and have schemas of their own; tables
 // and all else belong to their schemas. Sessions see the catalog as their database has it.
 
+// The databases that PostgreSQL begins with, and tools rely on.
+const (
+	MaintenanceDatabase = "postgres"
+	TemplateDatabase    = "template1"
+	EmptyDatabase       = "template0"
+)
+
 // DatabaseNamed finds a database that somebody has made; nil if there is none.
 func (s *Snapshot) DatabaseNamed(name string) *Definition {
 	return s.Definition(Name{Name: name, Space: DatabaseNames})

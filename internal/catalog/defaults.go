@@ -11,10 +11,23 @@ import (
 // set them.
 type Defaults struct {
 	Class Class `json:"class"`
-	// Schema is where it holds; 0: everywhere.
-	Schema object.OID `json:"schema,omitempty"`
-	// ACL is added, for a schema, to the list that holds everywhere.
+	Scope
+	// ACL is added, for a schema, to the list that holds in the whole database.
 	ACL privilege.List `json:"acl"`
+}
+
+// Scope is where default privileges hold.
+type Scope struct {
+	Database object.OID `json:"database,omitempty"` // 0: the first one
+	Schema   object.OID `json:"schema,omitempty"`   // 0: all of the database
+}
+
+// Scope is that of what is in the schema, which may be nil.
+func (s *Schema) Scope() Scope {
+	if s == nil {
+		return Scope{}
+	}
+	return Scope{Database: s.Database, Schema: s.ID}
 }
 
 // ownerList is the list of what nobody was given anything of.
@@ -22,33 +35,33 @@ func ownerList(owner object.RoleID, c Class) privilege.List {
 	return privilege.List{{Grantee: owner, Grantor: owner, Rights: c.All()}}
 }
 
-// DefaultsOf returns what ALTER DEFAULT PRIVILEGES begins with for a class and a schema, or 0.
-func (r *Role) DefaultsOf(c Class, schema object.OID) privilege.List {
+// DefaultsOf returns what ALTER DEFAULT PRIVILEGES begins with for a class and a scope.
+func (r *Role) DefaultsOf(c Class, in Scope) privilege.List {
 	for _, d := range r.Defaults {
-		if d.Class == c && d.Schema == schema {
+		if d.Class == c && d.Scope == in {
 			return d.ACL
 		}
 	}
-	if schema != 0 {
+	if in.Schema != 0 {
 		return nil
 	}
 	return ownerList(r.ID, c)
 }
 
-// SetDefaults replaces the list of a class and a schema. One that says what holds anyway is left out.
-func (r *Role) SetDefaults(c Class, schema object.OID, l privilege.List) {
-	r.Defaults = slices.DeleteFunc(slices.Clone(r.Defaults), func(d Defaults) bool { return d.Class == c && d.Schema == schema })
-	if schema != 0 && len(l) == 0 || schema == 0 && slices.Equal(l, ownerList(r.ID, c)) {
+// SetDefaults replaces the list of a class and a scope. One that says what holds anyway is left out.
+func (r *Role) SetDefaults(c Class, in Scope, l privilege.List) {
+	r.Defaults = slices.DeleteFunc(slices.Clone(r.Defaults), func(d Defaults) bool { return d.Class == c && d.Scope == in })
+	if in.Schema != 0 && len(l) == 0 || in.Schema == 0 && slices.Equal(l, ownerList(r.ID, c)) {
 		return
 	}
-	r.Defaults = append(r.Defaults, Defaults{Class: c, Schema: schema, ACL: l})
+	r.Defaults = append(r.Defaults, Defaults{Class: c, Scope: in, ACL: l})
 }
 
-// DenyDefaults takes from another role what it would have on what the role will make.
-func (r *Role) DenyDefaults(role object.RoleID) {
+// DenyDefaults takes from another role what it would have on what the role will make in a database.
+func (r *Role) DenyDefaults(role object.RoleID, database object.OID) {
 	for _, d := range r.Defaults {
-		if d.ACL.Mentions(role) {
-			r.SetDefaults(d.Class, d.Schema, d.ACL.Without(role))
+		if d.Database == database && d.ACL.Mentions(role) {
+			r.SetDefaults(d.Class, d.Scope, d.ACL.Without(role))
 		}
 	}
 }
@@ -59,21 +72,22 @@ func (r *Role) DefaultsMention(role object.RoleID) bool {
 	return slices.ContainsFunc(r.Defaults, func(d Defaults) bool { return r.ID == role || d.ACL.Mentions(role) })
 }
 
-// NewEntry is the entry of something that a role makes in a schema; 0: in none.
-func (r *Role) NewEntry(id object.OID, c Class, schema object.OID) *Entry {
+// NewEntry is the entry of something that a role makes in a scope.
+func (r *Role) NewEntry(id object.OID, c Class, in Scope) *Entry {
 	e := &Entry{OID: id, Class: c, Owner: r.ID}
 	if c == DatabaseClass {
 		e.ACL = systemEntry(Database, c).ACL.Replace(BootstrapRole, r.ID)
 		return e
 	}
-	if !slices.ContainsFunc(r.Defaults, func(d Defaults) bool { return d.Class == c && (d.Schema == 0 || d.Schema == schema) }) {
+	whole := Scope{Database: in.Database}
+	if !slices.ContainsFunc(r.Defaults, func(d Defaults) bool { return d.Class == c && (d.Scope == whole || d.Scope == in) }) {
 		return e
 	}
-	e.ACL = slices.Clone(r.DefaultsOf(c, 0))
-	if schema == 0 {
+	e.ACL = slices.Clone(r.DefaultsOf(c, whole))
+	if in == whole {
 		return e
 	}
-	for _, it := range r.DefaultsOf(c, schema) {
+	for _, it := range r.DefaultsOf(c, in) {
 		e.ACL = e.ACL.With(it)
 	}
 	return e

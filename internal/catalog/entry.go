@@ -156,6 +156,20 @@ func (s *Snapshot) Entry(id object.OID, c Class) *Entry {
 	return systemEntry(id, c)
 }
 
+// SchemaOf is the schema that an entry is about, or that this is in; 0 for what is in none.
+func (s *Snapshot) SchemaOf(e *Entry) object.OID {
+	if e.Class == SchemaClass {
+		return e.OID
+	}
+	if d := s.Definitions[e.OID]; d != nil {
+		return d.Schema
+	}
+	if t := s.TableByOID(e.OID); t != nil {
+		return t.Schema
+	}
+	return 0
+}
+
 // NameOf is the name of what an entry is about, without its schema; empty if it is gone.
 func (s *Snapshot) NameOf(e *Entry) string {
 	if d := s.Definitions[e.OID]; d != nil {

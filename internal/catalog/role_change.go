@@ -29,6 +29,7 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 	for i := range change.Settings {
 		switch of := &change.Settings[i]; {
 		case of.Role == by.ID:
+		case of.Role == 0 && s.DatabaseNamed(of.Database) != nil && s.Actor(by.ID).Owns(s.Entry(s.DatabaseNamed(of.Database).OID, DatabaseClass)):
 		case of.Role == 0 && of.Database != "":
 			return denied("must be owner of database %s", of.Database)
 		case of.Role == 0:

@@ -6,6 +6,7 @@ type CreateDatabase struct {
 	Pos
 	Name  Ident
 	Owner *RoleName // nil: who executes it
+	Empty bool      // TEMPLATE template0
 }
 
 // AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, or RENAME TO <name>.

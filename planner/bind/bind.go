@@ -45,6 +45,8 @@ type Config struct {
 	Turns *turns.Turns
 	// Database is the name that a three-part name may begin with; empty allows any.
 	Database string
+	// FirstDatabase is the name of the one that nobody has made, for sessions of the others.
+	FirstDatabase string
 	// Path are the schemas that names without one are looked up in, in this order, and Target is
 	// where what is made without one goes; 0: nowhere. No Path means public alone.
 	Path   []object.OID

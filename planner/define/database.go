@@ -1,6 +1,8 @@
 package define
 
 import (
+	"strings"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -8,20 +10,29 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// databaseNamed finds the database that a statement names: the session's, or one that somebody has made.
+// databaseNamed finds the database that a statement names: one that somebody has made, or the first.
 func (b *binder) databaseNamed(name string) (object.OID, error) {
 	if d := b.Config.Catalog.DatabaseNamed(name); d != nil {
 		return d.OID, nil
 	}
-	if own := b.Config.Database; own != "" && own != name {
+	if own := b.Config.Database; own != "" && own != name && name != b.Config.FirstDatabase {
 		return 0, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
-	return b.Config.Catalog.DatabaseOID(), nil
+	return catalog.Database, nil
+}
+
+// freeName refuses a name that a database has. Those that superusers' tools connect to are kept for superusers.
+func (b *binder) freeName(name string) error {
+	snap := b.Config.Catalog
+	kept := (name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase) && !snap.Actor(b.Config.Role).Superuser
+	if kept || name == b.Config.Database || name == b.Config.FirstDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
+		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", name)
+	}
+	return nil
 }
 
 // createDatabase binds CREATE DATABASE.
 func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
-	snap, name := b.Config.Catalog, s.Name.Name
 	owner := b.Config.Role
 	if s.Owner != nil {
 		var err error
@@ -30,12 +41,40 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 		}
 		b.NeedMembership(owner)
 	}
-	if name == b.Config.Database || snap.DatabaseNamed(name) != nil {
-		return nil, pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", name)
+	if err := b.freeName(s.Name.Name); err != nil {
+		return nil, err
 	}
+	if !s.Empty && b.templateUsed() {
+		return nil, pgerror.NotSupported("CREATE DATABASE as a copy of what was made in template1").
+			WithHint("Say TEMPLATE template0, or drop database template1.")
+	}
+	return NewDatabase(s.Name.Name, owner), nil
+}
+
+// templateUsed reports whether something was made in template1.
+func (b *binder) templateUsed() bool {
+	template := b.Config.Catalog.DatabaseNamed(catalog.TemplateDatabase)
+	if template == nil {
+		return false
+	}
+	snap, made := b.Config.Catalog.In(template.OID), make(map[object.OID]bool)
+	for _, schema := range snap.Schemas {
+		made[schema.ID] = schema.Database == template.OID && !strings.HasPrefix(schema.Name, catalog.TemporaryPrefix)
+	}
+	public := snap.Schema("public")
+	for _, e := range snap.Entries {
+		if made[snap.SchemaOf(e)] && (public == nil || e.OID != public.ID) {
+			return true
+		}
+	}
+	return false
+}
+
+// NewDatabase is the plan that makes an empty database.
+func NewDatabase(name string, owner object.RoleID) *plan.Plan {
 	d := catalog.Definition{Class: catalog.DatabaseClass, Name: name}
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}}
-	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}, nil
+	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}
 }
 
 // alterDatabase binds ALTER DATABASE ... OWNER TO, RENAME TO, and its options.
@@ -66,10 +105,12 @@ func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	switch self := snap.Actor(b.Config.Role); {
 	case !self.Superuser && !self.CreateDB:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to rename database")
-	case to == b.Config.Database || snap.DatabaseNamed(to) != nil:
-		return nil, pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", to)
-	case from == b.Config.Database || snap.DatabaseNamed(from) == nil:
+	case b.freeName(to) != nil:
+		return nil, b.freeName(to)
+	case from == b.Config.Database:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "current database cannot be renamed")
+	case snap.DatabaseNamed(from) == nil:
+		return nil, pgerror.NotSupported("renaming the first database").WithHint("The key database of the server's configuration names it.")
 	}
 	next := *snap.DatabaseNamed(from)
 	next.Name = to
@@ -99,6 +140,8 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	switch {
 	case name == b.Config.Database:
 		return nil, pgerror.New(pgerror.ObjectInUse, "cannot drop the currently open database")
+	case of == nil && name == b.Config.FirstDatabase:
+		return nil, pgerror.NotSupported("DROP DATABASE of the first database")
 	case of == nil && s.IfExists:
 		d.notices = append(d.notices, skipping("database %q does not exist", name))
 		return d.plan("DROP DATABASE", false)

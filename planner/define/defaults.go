@@ -73,11 +73,12 @@ func (b *binder) alterDefaults(s *ast.AlterDefaults) (*plan.Plan, error) {
 			continue // nobody can make any
 		}
 		for _, schema := range schemas {
-			l, err := b.changeDefaults(maker, maker.DefaultsOf(class, schema), &s.Grant, to, rights)
+			in := catalog.Scope{Database: b.Config.Catalog.Database, Schema: schema}
+			l, err := b.changeDefaults(maker, maker.DefaultsOf(class, in), &s.Grant, to, rights)
 			if err != nil {
 				return nil, err
 			}
-			maker.SetDefaults(class, schema, l)
+			maker.SetDefaults(class, in, l)
 		}
 	}
 	return &plan.Plan{Tag: "ALTER DEFAULT PRIVILEGES", Root: &plan.Grant{Defaults: catalog.RoleChange{Set: r.changed}}}, nil

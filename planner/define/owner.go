@@ -49,11 +49,22 @@ func (b *binder) entries() []*catalog.Entry {
 	for i := range snap.Schemas {
 		add(snap.Schemas[i].ID, catalog.SchemaClass)
 	}
-	add(snap.DatabaseOID(), catalog.DatabaseClass)
+	add(catalog.Database, catalog.DatabaseClass)
 	for i := range snap.Policies {
 		add(snap.Policies[i].OID, catalog.PolicyClass)
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b *catalog.Entry) int { return int(int64(a.OID) - int64(b.OID)) })
+}
+
+// ownEntries are those of what is in the session's database, and of what all databases share.
+func (b *binder) ownEntries() []*catalog.Entry {
+	snap, own := b.Config.Catalog, make(map[object.OID]bool)
+	for i := range snap.Schemas {
+		own[snap.Schemas[i].ID] = true
+	}
+	return slices.DeleteFunc(b.entries(), func(e *catalog.Entry) bool {
+		return e.Class != catalog.DatabaseClass && e.Class != catalog.PolicyClass && !own[snap.SchemaOf(e)]
+	})
 }
 
 // described is what an entry is about, as messages have it: "table t".
@@ -67,7 +78,7 @@ func (b *binder) described(e *catalog.Entry) string {
 		return b.describedDefinition(d)
 	}
 	if e.Class == catalog.DatabaseClass {
-		return "database " + b.Config.Database
+		return "database " + b.Config.FirstDatabase
 	}
 	return e.Class.String() + " " + b.Config.Catalog.NameOf(e)
 }
@@ -160,7 +171,7 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 	}
 	b.NeedMember(to)
 	out := &plan.ChangeEntries{}
-	for _, e := range b.entries() {
+	for _, e := range b.ownEntries() {
 		if slices.Contains(roles, e.Owner) && e.Owner != to {
 			next := *e
 			next.Give(to)
@@ -182,11 +193,12 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	}
 	d := drop{binder: b}
 	d.defaultsOf(roles)
-	for _, e := range b.entries() {
-		if !slices.Contains(roles, e.Owner) {
-			if slices.ContainsFunc(roles, e.Grants) {
+	for _, e := range b.ownEntries() {
+		if !slices.Contains(roles, e.Owner) || e.Class == catalog.DatabaseClass { // databases stay, as in PostgreSQL
+			others := slices.DeleteFunc(slices.Clone(roles), func(r object.RoleID) bool { return r == e.Owner })
+			if slices.ContainsFunc(others, e.Grants) {
 				next := *e
-				for _, r := range roles {
+				for _, r := range others {
 					next.Deny(r)
 				}
 				d.spec.Entries = append(d.spec.Entries, next)
@@ -217,12 +229,13 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	return p, err
 }
 
-// freePolicies takes roles out of the policies of tables that stay. A policy that is for nobody else
+// freePolicies takes roles out of the policies of the database's tables that stay. A policy that is for nobody else
 // goes.
 func (d *drop) freePolicies(roles []object.RoleID) (changes []catalog.Change) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	for _, t := range d.Config.Catalog.Tables {
-		if !slices.ContainsFunc(roles, t.Security.Mentions) || slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
+		if !slices.ContainsFunc(roles, t.Security.Mentions) || d.Config.Catalog.SchemaByID(t.Schema) == nil ||
+			slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
 			continue
 		}
 		next := clone(t)
@@ -238,18 +251,19 @@ func (d *drop) freePolicies(roles []object.RoleID) (changes []catalog.Change) {
 	return changes
 }
 
-// defaultsOf drops the default privileges that roles have set, and takes from them those that others
+// defaultsOf drops the default privileges that roles have set in the database, and takes from them those that others
 // have.
 func (d *drop) defaultsOf(roles []object.RoleID) {
+	database := d.Config.Catalog.Database
 	for _, of := range d.Config.Catalog.Roles {
 		if !slices.ContainsFunc(roles, of.DefaultsMention) {
 			continue
 		}
 		for _, r := range roles {
-			of.DenyDefaults(r)
+			of.DenyDefaults(r, database)
 		}
 		if slices.Contains(roles, of.ID) {
-			of.Defaults = nil
+			of.Defaults = slices.DeleteFunc(slices.Clone(of.Defaults), func(x catalog.Defaults) bool { return x.Database == database })
 		}
 		d.spec.Roles = append(d.spec.Roles, of)
 	}

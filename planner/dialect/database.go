@@ -25,8 +25,12 @@ func (p *parser) createDatabase() (ast.Statement, error) {
 			c.Owner = &owner
 			continue
 		}
+		template := p.atWord("template")
 		if err := p.databaseOption("CREATE"); err != nil {
 			return nil, err
+		}
+		if last := p.toks[p.i-1]; template {
+			c.Empty = strings.EqualFold(strings.Trim(p.src[last.start:last.end], `'"`), "template0")
 		}
 	}
 	return c, nil

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// createDatabase makes a database with its schema public, which everybody may use.
+// createDatabase makes a database with its schema public, which everybody may use, and which belongs to whoever owns
+// the database.
 func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinitions) error {
 	if e.settings.Actor != nil {
 		if by := e.settings.Actor().Role; !by.Superuser && !by.CreateDB {
@@ -24,6 +25,7 @@ func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 		return err
 	}
 	entry := *e.catalog().Entry(e.catalog().In(public.Database).Schema(public.Name).ID, catalog.SchemaClass)
+	entry.Owner = catalog.DatabaseOwner
 	entry.ACL = privilege.List{
 		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.All()},
 		{Grantee: privilege.Public, Grantor: entry.Owner, Rights: privilege.Usage},

@@ -183,7 +183,7 @@ func pgDefaultACL(r *rows) {
 	kinds := map[catalog.Class]string{catalog.TableClass: "r", catalog.SequenceClass: "S", catalog.SchemaClass: "n"}
 	for i := range r.Roles {
 		for _, d := range r.Roles[i].Defaults {
-			if d.Schema != 0 && r.SchemaByID(d.Schema) == nil { // another database's
+			if d.Database != r.Snapshot.Database {
 				continue
 			}
 			r.set("defaclrole", integer(r.Roles[i].ID))

@@ -64,7 +64,7 @@ func (r *rows) eachDatabase(pass func(object.OID, string) bool) {
 	if !pass(r.DatabaseOID(), r.Database) {
 		return
 	}
-	if r.DatabaseOID() != catalog.Database && r.FirstDatabase != "" && !pass(catalog.Database, r.FirstDatabase) {
+	if r.DatabaseOID() != catalog.Database && !pass(catalog.Database, r.FirstDatabase) {
 		return
 	}
 	for _, d := range r.Databases() {
@@ -81,6 +81,7 @@ func (r *rows) database(oid object.OID, name string) bool {
 	r.set("datdba", integer(e.Owner))
 	r.set("encoding", integer(utf8))
 	r.set("datlocprovider", text("c"))
+	r.set("datistemplate", datum.NewBool(name == catalog.TemplateDatabase))
 	r.set("datallowconn", yes)
 	r.set("datconnlimit", integer(-1))
 	r.set("dattablespace", integer(defaultTablespace))

@@ -19,14 +19,8 @@ func pgShdepend(r *rows) {
 		}
 	}
 	for _, oid := range slices.Sorted(maps.Keys(r.Entries)) {
-		e, schema := r.Entries[oid], oid
-		t := r.TableByOID(oid)
-		if t != nil {
-			schema = t.Schema
-		} else if d := r.Definitions[oid]; d != nil {
-			schema = d.Schema
-		}
-		database, found := databaseOf[schema]
+		e, t := r.Entries[oid], r.TableByOID(oid)
+		database, found := databaseOf[r.SchemaOf(e)]
 		if !found && e.Class != catalog.DatabaseClass { // a policy of placement
 			continue
 		}

@@ -33,7 +33,7 @@ type Session struct {
 	// Path are the schemas that names without one are looked up in, pg_catalog among them.
 	Path     []object.OID
 	Database string
-	// FirstDatabase is the name of the one that nobody has made; empty where it goes by any.
+	// FirstDatabase is the name of the one that nobody has made, for sessions of the others.
 	FirstDatabase string
 	// Access are the rules by which the node lets clients in, for pg_hba_file_rules.
 	Access auth.Rules

@@ -232,6 +232,42 @@ func TestDatabasesAreListed(t *testing.T) {
 	}
 }
 
+// TestDatabasesOfTools holds that postgres and template1 are there beside a first database of another name, and that
+// nothing hides that one.
+func TestDatabasesOfTools(t *testing.T) {
+	if *postgres {
+		t.Skip("about ssmr alone")
+	}
+	server := "postgres://postgres@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL
+	got, err := program(t, `CREATE TABLE of_first (); CREATE ROLE maker CREATEDB;
+		SET ROLE maker;
+		CREATE DATABASE postgres;
+		\c postgres
+		SELECT to_regclass('of_first') IS NULL;
+		CREATE DATABASE test;
+		DROP DATABASE IF EXISTS test;
+		ALTER DATABASE test RENAME TO other;
+		ALTER DATABASE test OWNER TO maker;
+		\c template1
+		CREATE DATABASE plain;
+		CREATE EXTENSION citext;
+		CREATE DATABASE copied;
+		CREATE DATABASE empty TEMPLATE template0;
+		\c postgres
+		DROP DATABASE template1;
+		CREATE DATABASE copied;
+		SELECT string_agg(datname || ':' || datdba::regrole, ' ' ORDER BY datname) FROM pg_database`,
+		"psql", "-XqAt", "-v", "VERBOSITY=sqlstate", "-f", "-", server+"/test")
+	want := "ERROR:  42P04\nt\nERROR:  42P04\nERROR:  0A000\nERROR:  0A000\nERROR:  0A000\n" +
+		"copied:postgres empty:postgres plain:postgres postgres:postgres test:maker\n"
+	if got = place.ReplaceAllString(got, ""); err != nil || got != want {
+		t.Errorf("%v\n%s", err, got)
+	}
+	if got, err := program(t, "", "pg_dumpall", "-d", server); err != nil || strings.Count(got, "CREATE TABLE public.of_first") != 1 {
+		t.Errorf("pg_dumpall: %v\n%s", err, got)
+	}
+}
+
 // fits compares an answer with what is right. libpq tells no SQLSTATE of a login.
 func (l *login) fits(got string) bool {
 	switch {

@@ -34,7 +34,7 @@ func defining(c catalog.DefinitionChange) edit {
 
 // own makes the entry of something new.
 func own(s *catalog.Snapshot, id object.OID, c catalog.Class, schema object.OID, owner object.RoleID) {
-	s.Entries[id] = s.RoleByID(max(owner, catalog.BootstrapRole)).NewEntry(id, c, schema)
+	s.Entries[id] = s.RoleByID(max(owner, catalog.BootstrapRole)).NewEntry(id, c, s.SchemaByID(schema).Scope())
 	s.Entries[id].Version = s.Version
 }
 
