@@ -39,7 +39,7 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 		s.unuse(st)
 		return err
 	}
-	p.begun, p.noScroll, p.hold = true, d.NoScroll, d.Hold
+	p.begun, p.hold = true, d.Hold
 	if d.Scroll {
 		p.scroll = &scroll{p: p}
 	}
@@ -165,10 +165,8 @@ func (p *portal) onRow() bool { return p.run.count > 0 && !p.done }
 // forward turns a direction into rows to skip and rows to show. Cursors go forward
 // only: what would go back, or show the present row again, is 55000.
 func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
-	back := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cursor can only scan forward")
-	if p.noScroll {
-		back = back.WithHint("Declare it with SCROLL option to enable backward scan.")
-	}
+	back := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cursor can only scan forward").
+		WithHint("Declare it with SCROLL option to enable backward scan.")
 	switch f.Direction {
 	case ast.Forward, ast.Relative:
 		switch {

@@ -22,12 +22,11 @@ type portal struct {
 	tag   string        // when it is done
 	took  time.Duration // in calls of Execute
 
-	since    int64  // when it was made
-	serial   uint64 // tells it from earlier ones of its name
-	level    int    // savepoints that there were when it was made
-	noScroll bool   // a cursor that was declared so
-	binary   bool   // the same
-	over     bool   // it has ended its transaction, and itself with it
+	since  int64  // when it was made
+	serial uint64 // tells it from earlier ones of its name
+	level  int    // savepoints that there were when it was made
+	binary bool   // the same
+	over   bool   // it has ended its transaction, and itself with it
 
 	scroll    *scroll // nil: the cursor cannot go back
 	hold      bool    // it is to outlive its transaction
