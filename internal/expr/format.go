@@ -234,14 +234,22 @@ func (e *Const) format(p *printer) {
 			return
 		}
 	case datum.Unknown:
-		p.put(QuoteLiteral(e.Value.Text()))
+		p.put(p.literal(e.Value.Text()))
 		return
 	}
 	text := textOf(nil, e.Value, typ)
 	if typ.IsOIDAlias() && p.names != nil {
 		text = cmp.Or(p.names.NameOf(typ, uint32(e.Value.Int())), text)
 	}
-	p.put(QuoteLiteral(text), "::", p.sqlType(typ))
+	p.put(p.literal(text), "::", p.sqlType(typ))
+}
+
+// literal is a text in quotes. In a definition a backslash stands for itself, as standard_conforming_strings is on.
+func (p *printer) literal(text string) string {
+	if p.definition {
+		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
+	}
+	return QuoteLiteral(text)
 }
 
 // sqlType is a type's name as it can be parsed again.

@@ -1,6 +1,8 @@
 package expr
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -65,6 +67,21 @@ func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, err
 		}
 	}
 	return change(e)
+}
+
+// StoredColumns are the columns that an encoded expression reads, each once, in the order in which it does.
+func StoredColumns(encoded []byte) (columns []int) {
+	x, err := Decode(encoded)
+	if err != nil {
+		return nil
+	}
+	Walk(x, func(e Expr) bool {
+		if c, ok := e.(*Column); ok && !slices.Contains(columns, c.Index) {
+			columns = append(columns, c.Index)
+		}
+		return true
+	})
+	return columns
 }
 
 // Columns adds the indexes of the columns that an expression reads to a set.

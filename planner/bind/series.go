@@ -27,7 +27,7 @@ func setReturning(e *ast.Call) bool {
 		"json_array_elements", "json_array_elements_text", "json_each", "json_each_text", "json_object_keys",
 		"jsonb_array_elements", "jsonb_array_elements_text", "jsonb_each", "jsonb_each_text", "jsonb_object_keys", "jsonb_path_query",
 		"json_populate_recordset", "jsonb_populate_recordset", "json_to_recordset", "jsonb_to_recordset", "json_to_record", "jsonb_to_record",
-		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels":
+		"_pg_expandarray", "pg_partition_ancestors", "pg_partition_tree", "pg_options_to_table", "aclexplode", "pg_listening_channels", "pg_identify_object":
 		return true
 	}
 	return false
@@ -50,6 +50,8 @@ func fieldsOf(e ast.Node) []string {
 		return []string{"option_name", "option_value"}
 	case "aclexplode":
 		return []string{"grantor", "grantee", "privilege_type", "is_grantable"}
+	case "pg_identify_object":
+		return []string{"type", "schema", "name", "identity"}
 	case "pg_partition_tree":
 		return []string{"relid", "parentrelid", "isleaf", "level"}
 	}
@@ -162,11 +164,14 @@ func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 			return nil, At(err, call)
 		}
 		return one(elementsOf(call, names))
-	case "pg_options_to_table", "aclexplode":
+	case "pg_options_to_table", "aclexplode", "pg_identify_object":
 		fields := fieldsOf(call)
 		list := make([]*plan.Series, len(fields))
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)
+			if err == nil && !part.Type().IsArray() { // it has one row
+				part, err = expr.NewArray(b.Context, part)
+			}
 			if err != nil {
 				return nil, blame(err, call, call.Args)
 			}

@@ -135,7 +135,7 @@ func (a *alterer) takeColumn(i int, cascade bool) (list []dependent, _ error) {
 			return nil, err
 		}
 	}
-	t.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c catalog.Check) bool { return slices.Contains(columnsIn(c.Expr), i) })
+	t.Checks = slices.DeleteFunc(slices.Clone(t.Checks), func(c catalog.Check) bool { return slices.Contains(expr.StoredColumns(c.Expr), i) })
 	if err := a.dropRelations(i, cascade); err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func (b *binder) defaultDependent(t *catalog.Table, column int) dependent {
 
 func (b *binder) checkDependent(t *catalog.Table, i int) dependent {
 	name := t.Checks[i].Name
-	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Shown(t), columnsIn(t.Checks[i].Expr)...)
+	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Shown(t), expr.StoredColumns(t.Checks[i].Expr)...)
 	x.remove = func(a *alterer) error {
 		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.Check) bool { return o.Name == name }), true
 		return nil
@@ -82,7 +82,7 @@ func (b *binder) policyDependent(t *catalog.Table, i int) dependent {
 // partsReading are the generated columns and the policies of a table that read a column.
 func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
 	for i := range t.Columns {
-		if slices.Contains(columnsIn(storedDefault(t.Columns[i].Generated)...), column) {
+		if g := t.Columns[i].Generated; g != nil && slices.Contains(expr.StoredColumns(g.Expr), column) {
 			list = append(list, b.columnDependent(t, i))
 		}
 	}
@@ -96,20 +96,9 @@ func (b *binder) partsReading(t *catalog.Table, column int) (list []dependent) {
 
 func policyReads(t *catalog.Table, policy, column int) bool {
 	reads := func(c *catalog.Condition) bool {
-		return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(columnsIn(c.Expr), column))
+		return c != nil && (c.Reads(t.OID, column) || c.Names == nil && slices.Contains(expr.StoredColumns(c.Expr), column))
 	}
 	return reads(t.Security.Policies[policy].Using) || reads(t.Security.Policies[policy].Check)
-}
-
-// columnsIn are the columns that some encoded expressions read.
-func columnsIn(stored ...[]byte) (list []int) {
-	findNode(stored, func(x expr.Expr) bool {
-		if c, is := x.(*expr.Column); is {
-			list = append(list, c.Index)
-		}
-		return false
-	})
-	return list
 }
 
 // definitionUsers gathers what needs types and sequences, by the numbers of these.

@@ -29,7 +29,7 @@ func (r *catalogRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if r.e.source == nil {
 			r.e.source = r.e.settings.Catalog()
 		}
-		r.pull, r.stop = iter.Pull2(r.e.source.Rows(r.table, r.equal()))
+		r.pull, r.stop = iter.Pull2(r.e.source.Rows(ctx, r.table, r.equal()))
 	}
 	if err := operator.Alive(ctx); err != nil {
 		return nil, false, err

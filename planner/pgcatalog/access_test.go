@@ -18,7 +18,7 @@ func TestRulesOfAccess(t *testing.T) {
 	}
 	view := Lookup("pg_catalog", "pg_hba_file_rules")
 	var got []string
-	for row, err := range s.Rows(view, nil) {
+	for row, err := range s.Rows(t.Context(), view, nil) {
 		if err != nil {
 			t.Fatal(err)
 		}

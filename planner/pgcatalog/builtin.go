@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"strings"
@@ -34,7 +35,7 @@ func builtins(relation string) *builtin {
 
 func readBuiltin(name string) *builtin {
 	text, err := builtinFiles.ReadFile("builtin/" + name + ".tsv")
-	r := relations().byName["pg_catalog."+name]
+	r := cmp.Or(relations().byName["pg_catalog."+name], relations().byName["information_schema."+name])
 	if err != nil || r == nil {
 		panic(fmt.Sprintf("pgcatalog: the rows of %s: %v", name, err))
 	}
@@ -53,7 +54,9 @@ func readBuiltin(name string) *builtin {
 			}
 		}
 		b.rows = append(b.rows, row)
-		b.byOID[uint32(row[0].Int())] = row
+		if row[0].Kind() == datum.KindInt {
+			b.byOID[uint32(row[0].Int())] = row
+		}
 	}
 	return b
 }

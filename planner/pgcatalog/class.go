@@ -51,6 +51,8 @@ func pgClass(r *rows) {
 			if c.table != nil {
 				r.tableClass(c)
 				r.tableStatistics(c)
+			} else if c.schema == catalog.InformationSchema {
+				r.set("relreplident", text("d"))
 			}
 		case indexKind:
 			r.set("relam", integer(methods[indexOf(c).Method]))
@@ -176,6 +178,17 @@ func systemColumnsOf(c *class) []column {
 	return systemColumns
 }
 
+// plainColumn has the name and the declared type of a table's column.
+func plainColumn(number int, c *catalog.Column) column {
+	x := column{number: number, name: c.Name, typ: c.Type}
+	if c.Domain != nil && c.Domain.Array {
+		x.typ = c.Domain.Type()
+	} else if c.Domain != nil {
+		x.domain = c.Domain.OID
+	}
+	return x
+}
+
 func (s *Source) tableColumns(t *catalog.Table) []column {
 	grants := s.Entry(t.OID, catalog.TableClass).Columns
 	list := make([]column, 0, len(t.Columns))
@@ -184,15 +197,9 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 		if c.Hidden && !slices.ContainsFunc(t.Columns[i+1:], func(c catalog.Column) bool { return !c.Hidden }) {
 			continue
 		}
-		x := column{ // pg_dump wants no gap between the numbers
-			number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation, notNull: c.NotNull, dropped: c.Dropped || c.Hidden,
-			hasDefault: s.defaultOf(t, i) != "", missing: c.Missing != nil, acl: grants[i], generated: c.Generated != nil,
-		}
-		if c.Domain != nil && c.Domain.Array {
-			x.typ = c.Domain.Type()
-		} else if c.Domain != nil {
-			x.domain = c.Domain.OID
-		}
+		x := plainColumn(i+1, c) // pg_dump wants no gap between the numbers
+		x.collation, x.notNull, x.dropped = c.Collation, c.NotNull, c.Dropped || c.Hidden
+		x.hasDefault, x.missing, x.acl, x.generated = s.defaultOf(t, i) != "", c.Missing != nil, grants[i], c.Generated != nil
 		switch {
 		case x.dropped:
 			x.name, x.typ, x.notNull, x.hasDefault = fmt.Sprintf("........pg.dropped.%d........", i+1), datum.Type{Mod: -1}, false, false

@@ -99,22 +99,9 @@ func (s *Source) here(e *catalog.Entry) bool {
 
 // constraintNamed is the number of a constraint; 0 if there is none of the name.
 func constraintNamed(t *catalog.Table, name string) uint32 {
-	if t.KeyName == name && !t.HiddenKey() {
-		return partOID(t, keyConstraint)
-	}
-	for i := range t.Checks {
-		if t.Checks[i].Name == name {
-			return partOID(t, firstCheck+part(i))
-		}
-	}
-	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Constraint && x.Name == name {
-			return constraintOID(x)
-		}
-	}
-	for i := range t.ForeignKeys {
-		if t.ForeignKeys[i].Name == name {
-			return uint32(t.ForeignKeys[i].OID)
+	for oid, has := range constraintsOf(t) {
+		if has == name {
+			return oid
 		}
 	}
 	return 0

@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"encoding/hex"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -101,7 +102,7 @@ func pgConstraint(r *rows) {
 		}
 		for i := range t.Checks {
 			check := &t.Checks[i]
-			r.constraint(t, firstCheck+part(i), check.Name, "c", columnsIn(check.Expr))
+			r.constraint(t, firstCheck+part(i), check.Name, "c", expr.StoredColumns(check.Expr))
 			r.set("conbin", text(nodeTree(check.Expr, "")))
 			r.set("convalidated", datum.NewBool(!check.NotValid))
 			r.set("connoinherit", datum.NewBool(check.NoInherit))
@@ -114,6 +115,30 @@ func pgConstraint(r *rows) {
 		}
 	}
 	r.domainConstraints()
+}
+
+// constraintsOf are the numbers and names of a table's constraints.
+func constraintsOf(t *catalog.Table) iter.Seq2[uint32, string] {
+	return func(yield func(uint32, string) bool) {
+		if !t.HiddenKey() && !yield(partOID(t, keyConstraint), t.KeyName) {
+			return
+		}
+		for i := range t.Checks {
+			if !yield(partOID(t, firstCheck+part(i)), t.Checks[i].Name) {
+				return
+			}
+		}
+		for i := range t.Indexes {
+			if x := &t.Indexes[i]; x.Constraint && !yield(constraintOID(x), x.Name) {
+				return
+			}
+		}
+		for i := range t.ForeignKeys {
+			if !yield(uint32(t.ForeignKeys[i].OID), t.ForeignKeys[i].Name) {
+				return
+			}
+		}
+	}
 }
 
 // constraint sets what all constraints have.
@@ -142,21 +167,6 @@ func numbers(columns []int) datum.Datum {
 		list[i] = integer(c + 1)
 	}
 	return datum.NewArray(datum.Int2, list)
-}
-
-// columnsIn are the columns that a stored expression reads, in the order in which it does.
-func columnsIn(encoded []byte) (columns []int) {
-	x, err := expr.Decode(encoded)
-	if err != nil {
-		return nil
-	}
-	expr.Walk(x, func(e expr.Expr) bool {
-		if c, ok := e.(*expr.Column); ok && !slices.Contains(columns, c.Index) {
-			columns = append(columns, c.Index)
-		}
-		return true
-	})
-	return columns
 }
 
 // operatorClass is the one that an index has for a type: the named one, or what it has if nothing is said,

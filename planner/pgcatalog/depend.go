@@ -1,6 +1,8 @@
 package pgcatalog
 
 import (
+	"context"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
@@ -32,10 +34,11 @@ type dependency struct {
 
 // pgDepend is pg_depend.
 func pgDepend(r *rows) {
-	if !r.depend(r.serverDependencies()) {
+	tables := r.dependentTables()
+	if r.err != nil || !r.depend(r.serverDependencies()) {
 		return
 	}
-	for _, t := range r.dependentTables() {
+	for _, t := range tables {
 		if !r.depend(r.dependencies(t)) {
 			return
 		}
@@ -157,18 +160,22 @@ func (r *rows) dependentTables() []*catalog.Table {
 	if !ok {
 		return r.tablesAndViews()
 	}
-	r.dependents.Do(func() {
-		tables := make(map[uint32][]*catalog.Table)
-		for _, t := range r.tablesAndViews() {
-			for _, d := range r.dependencies(t) {
-				if have := tables[d.on]; len(have) == 0 || have[len(have)-1] != t {
-					tables[d.on] = append(have, t)
-				}
+	if known := r.dependents.Load(); known != nil {
+		return (*known)[on]
+	}
+	tables := make(map[uint32][]*catalog.Table)
+	for _, t := range r.tablesAndViews() {
+		if r.err = context.Cause(r.ctx); r.err != nil {
+			return nil
+		}
+		for _, d := range r.dependencies(t) {
+			if have := tables[d.on]; len(have) == 0 || have[len(have)-1] != t {
+				tables[d.on] = append(have, t)
 			}
 		}
-		r.dependents.tables = tables
-	})
-	return r.dependents.tables[on]
+	}
+	r.dependents.Store(&tables)
+	return tables[on]
 }
 
 // tablesAndViews are those of users, ascending by number.
@@ -205,7 +212,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 		}
 		list = append(list, s.defaultDependencies(attrdefRelation, def, c.Default)...)
 		if c.Generated != nil {
-			list = append(list, onColumns(attrdefRelation, def, table, columnsIn(c.Generated.Expr), "n")...)
+			list = append(list, onColumns(attrdefRelation, def, table, expr.StoredColumns(c.Generated.Expr), "n")...)
 		}
 	}
 	if !t.HiddenKey() {
@@ -233,7 +240,7 @@ func (s *Source) dependencies(t *catalog.Table) []dependency {
 	}
 	for i := range t.Checks {
 		for _, kind := range [...]string{"a", "n"} {
-			list = append(list, onColumns(constraintRelation, partOID(t, firstCheck+part(i)), table, columnsIn(t.Checks[i].Expr), kind)...)
+			list = append(list, onColumns(constraintRelation, partOID(t, firstCheck+part(i)), table, expr.StoredColumns(t.Checks[i].Expr), kind)...)
 		}
 	}
 	for i := range t.Security.Policies {

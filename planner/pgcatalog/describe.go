@@ -1,9 +1,13 @@
 package pgcatalog
 
 import (
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // kindNames are what messages call the kinds of classes.
@@ -11,32 +15,148 @@ var kindNames = map[byte]string{
 	tableKind: "table", viewKind: "view", matviewKind: "materialized view", indexKind: "index", sequenceKind: "sequence",
 }
 
-// describeObject is pg_describe_object: what a row of pg_depend is about, in words; NULL where that is gone.
-func describeObject(s *Source, a []datum.Datum) (datum.Datum, error) {
-	oid, column := oidOf(a[1]), int(a[2].Int())
-	switch oidOf(a[0]) {
+// identified is what a row of pg_depend is about. Of what is gone it has the kind alone.
+type identified struct {
+	kind, schema string
+	name         string // empty where the schema and a name do not tell it from others
+	identity     string // for programs: the same whatever the search path is
+	description  string // for people
+}
+
+// identifiedPart is pg_describe_object, or a column of pg_identify_object.
+func identifiedPart(part func(identified) string) catalogFunction {
+	return func(s *Source, a []datum.Datum) (datum.Datum, error) {
+		x, err := s.identify(oidOf(a[0]), oidOf(a[1]), int(a[2].Int()))
+		return textOrNull(part(x)), err
+	}
+}
+
+// identify finds what has a number in a relation of the system.
+func (s *Source) identify(relation, oid uint32, column int) (identified, error) {
+	switch relation {
 	case classRelation:
-		c := s.class(oid)
-		if c == nil {
-			break
-		}
-		name := kindNames[c.kind] + " " + s.qualified(c.schema, c.name, s.visible(c))
-		if column > 0 && c.table != nil && column <= len(c.table.Columns) {
-			name = "column " + expr.QuoteIdent(c.table.Columns[column-1].Name) + " of " + name
-		}
-		return text(name), nil
+		return s.identifyClass(s.class(oid), column), nil
 	case typeRelation:
-		if name := s.typeName(oid); name != "" {
-			return text("type " + name), nil
-		}
+		return s.identifyType(oid), nil
 	case procRelation:
-		if f := functionByOID(oid); f != nil {
-			return text("function " + s.FunctionName(f.name) + "(" + typeNames(f.args, ",") + ")"), nil
-		}
+		return s.identifyFunction(functionByOID(oid)), nil
+	case constraintRelation:
+		return s.identifyConstraint(oid), nil
+	case attrdefRelation, rewriteRelation, policyRelation:
+		return s.identifyPart(relation, oid), nil
 	case namespaceRelation:
-		if schema := s.SchemaByID(object.OID(oid)); schema != nil {
-			return text("schema " + expr.QuoteIdent(schema.Name)), nil
+		return identifyShared("schema", s.SchemaName(object.OID(oid))), nil
+	case authRelation:
+		return identifyShared("role", s.roleName(object.RoleID(oid))), nil
+	case databaseRelation:
+		return identifyShared("database", s.databaseName(object.OID(oid))), nil
+	case extensionRelation:
+		for _, x := range catalog.Extensions() {
+			if d := s.Extension(x.Name); d != nil && uint32(d.OID) == oid {
+				return identifyShared("extension", x.Name), nil
+			}
+		}
+		return identified{kind: "extension"}, nil
+	}
+	return identified{}, pgerror.NotSupported("describing objects of the catalog with OID %d", relation)
+}
+
+// identifyShared identifies what is in no schema; its name is empty where it is gone.
+func identifyShared(kind, name string) identified {
+	if name == "" {
+		return identified{kind: kind}
+	}
+	return identified{kind: kind, name: expr.QuoteIdent(name), identity: expr.QuoteIdent(name), description: kind + " " + name}
+}
+
+func (s *Source) identifyClass(c *class, column int) identified {
+	if c == nil || column < 0 || column > len(s.columnsOf(c)) {
+		return identified{kind: "relation"}
+	}
+	x := identified{kind: kindNames[c.kind], schema: expr.QuoteIdent(s.SchemaName(c.schema)), name: expr.QuoteIdent(c.name)}
+	x.identity, x.description = x.schema+"."+x.name, x.kind+" "+s.className(c.oid)
+	if column > 0 {
+		name := s.columnsOf(c)[column-1].name
+		x.kind, x.identity, x.description = x.kind+" column", x.identity+"."+expr.QuoteIdent(name), "column "+name+" of "+x.description
+	}
+	return x
+}
+
+func (s *Source) identifyType(oid uint32) identified {
+	x, t := identified{kind: "type"}, datum.Type{OID: oid, Mod: -1}
+	if s.typeName(oid) == "" {
+		return x
+	}
+	x.description = "type " + s.typeName(oid)
+	if d := s.Type(t); d != nil {
+		x.schema, x.name = expr.QuoteIdent(s.SchemaName(d.Schema)), expr.QuoteIdent(d.Name)
+		if x.identity = x.schema + "." + x.name; t.IsArray() {
+			x.name, x.identity = expr.QuoteIdent("_"+d.Name), x.identity+"[]"
+		}
+		return x
+	}
+	name := builtins("pg_type").nameOf(oid)
+	x.schema, x.name, x.identity = "pg_catalog", quotedIfAny(name), typeName(oid)
+	if strings.TrimSuffix(x.identity, "[]") == expr.QuoteIdent(strings.TrimPrefix(name, "_")) { // the grammar has no word for it
+		x.identity = "pg_catalog." + x.identity
+	}
+	return x
+}
+
+func (s *Source) identifyFunction(f *function) identified {
+	if f == nil {
+		return identified{kind: "routine"}
+	}
+	x := identified{kind: "function", schema: expr.QuoteIdent(s.SchemaName(s.schemaOf(f)))}
+	if f.aggregate {
+		x.kind = "aggregate"
+	}
+	args := make([]string, len(f.args))
+	for i, t := range f.args {
+		args[i] = s.identifyType(t).identity
+	}
+	x.identity = x.schema + "." + expr.QuoteIdent(f.name) + "(" + strings.Join(args, ",") + ")"
+	x.description = "function " + s.NameOf(datum.RegProcedure, f.oid)
+	return x
+}
+
+func (s *Source) identifyConstraint(oid uint32) identified {
+	if t := s.tableOfConstraint(oid); t != nil {
+		for id, name := range constraintsOf(t) {
+			if id == oid {
+				on := s.identifyClass(s.class(uint32(t.OID)), 0)
+				return identified{"table constraint", on.schema, "", expr.QuoteIdent(name) + " on " + on.identity, "constraint " + name + " on " + on.description}
+			}
 		}
 	}
-	return datum.Null, nil
+	if d, check := s.domainCheck(oid); check != nil {
+		on := s.identifyType(uint32(d.OID))
+		return identified{"domain constraint", on.schema, "", expr.QuoteIdent(check.Name) + " on " + on.identity, "constraint " + check.Name}
+	}
+	return identified{kind: "constraint"}
+}
+
+// identifyPart identifies a default, the rule of a view, or a policy.
+func (s *Source) identifyPart(relation, oid uint32) identified {
+	x := identified{kind: map[uint32]string{attrdefRelation: "default value", rewriteRelation: "rule", policyRelation: "policy"}[relation]}
+	t := s.tableOfPart(oid)
+	if t == nil {
+		return x
+	}
+	c, p, name := s.class(uint32(t.OID)), part(oid-partOID(t, 0)), ""
+	switch column := int(p - firstDefault); {
+	case relation == attrdefRelation && p >= firstDefault && column < len(t.Columns) && s.defaultOf(t, column) != "":
+		of := s.identifyClass(c, column+1)
+		x.identity, x.description = "for "+of.identity, "default value for "+of.description
+		return x
+	case relation == rewriteRelation && p == viewRule && t.View != nil:
+		name = "_RETURN"
+	case relation == policyRelation && p >= firstPolicy && int(p-firstPolicy) < len(t.Security.Policies):
+		name = t.Security.Policies[p-firstPolicy].Name
+	default:
+		return x
+	}
+	on := s.identifyClass(c, 0)
+	x.identity, x.description = expr.QuoteIdent(name)+" on "+on.identity, x.kind+" "+name+" on "+on.description
+	return x
 }

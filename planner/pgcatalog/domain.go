@@ -52,15 +52,15 @@ func (r *rows) domainConstraints() {
 }
 
 // domainCheck finds a condition of a domain by its number in pg_constraint.
-func (s *Source) domainCheck(oid uint32) *catalog.Check {
+func (s *Source) domainCheck(oid uint32) (*catalog.Definition, *catalog.Check) {
 	for _, d := range s.domains() {
 		for i := range d.Domain.Checks {
 			if enumValueOID(d, i) == oid {
-				return &d.Domain.Checks[i]
+				return d, &d.Domain.Checks[i]
 			}
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // infoDomains is information_schema.domains.

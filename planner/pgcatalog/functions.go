@@ -1,7 +1,10 @@
 package pgcatalog
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -49,7 +52,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_column_is_updatable":             isTable,
 	"pg_conversion_is_visible":           always(datum.Null),
 	"pg_current_logfile":                 always(datum.Null), // the log goes to stderr
-	"pg_describe_object":                 describeObject,
+	"pg_describe_object":                 identifiedPart(func(x identified) string { return x.description }),
 	"pg_encoding_to_char":                encodingName,
 	"pg_function_is_visible":             functionVisible,
 	"pg_get_constraintdef":               constraintDefinition,
@@ -70,6 +73,10 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_get_triggerdef":                  always(datum.Null),
 	"pg_get_userbyid":                    userByID,
 	"pg_get_viewdef":                     getViewDefinition,
+	"pg_identify_object.identity":        identifiedPart(func(x identified) string { return x.identity }),
+	"pg_identify_object.name":            identifiedPart(func(x identified) string { return x.name }),
+	"pg_identify_object.schema":          identifiedPart(func(x identified) string { return x.schema }),
+	"pg_identify_object.type":            identifiedPart(func(x identified) string { return x.kind }),
 	"pg_index_column_has_property":       indexColumnHasProperty,
 	"pg_index_has_property":              indexHasProperty,
 	"pg_indexam_has_property":            methodHasProperty,
@@ -117,7 +124,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_stat_get_tuples_fetched":  always(datum.Null),
 	"pg_stat_get_tuples_returned": always(datum.Null),
 
-	"pg_database_size":       func(s *Source, _ []datum.Datum) (datum.Datum, error) { return s.bytesOf(s.allTables()) },
+	"pg_database_size":       databaseSize,
 	"pg_tablespace_size":     func(s *Source, _ []datum.Datum) (datum.Datum, error) { return s.bytesOf(s.allTables()) },
 	"pg_indexes_size":        always(datum.NewInt(0)), // rows are stored by their keys
 	"pg_relation_size":       relationSize,
@@ -241,7 +248,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	oid := oidOf(a[0])
 	t := s.tableOfPart(oid)
 	if t == nil {
-		if c := s.domainCheck(oid); c != nil {
+		if _, c := s.domainCheck(oid); c != nil {
 			def := "CHECK (" + s.definitionOf(c.Expr, pretty(a, 1)) + ")"
 			if c.NotValid {
 				def += " NOT VALID"
@@ -277,6 +284,26 @@ func relationSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 		return integer(0), nil
 	}
 	return s.bytesOf([]*catalog.Table{c.table})
+}
+
+// databaseSize is pg_database_size.
+func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
+	var in *catalog.Snapshot
+	s.eachDatabase(func(oid object.OID, name string) bool {
+		if a[0].Kind() == datum.KindText && a[0].Text() == name || a[0].Kind() == datum.KindInt && oidOf(a[0]) == uint32(oid) {
+			if in = s.In(0); oid != catalog.Database {
+				in = s.In(oid)
+			}
+		}
+		return in == nil
+	})
+	switch {
+	case in != nil:
+		return s.bytesOf(slices.DeleteFunc(s.allTables(), func(t *catalog.Table) bool { return in.SchemaByID(t.Schema) == nil }))
+	case a[0].Kind() == datum.KindText:
+		return datum.Null, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", a[0].Text())
+	}
+	return datum.Null, nil
 }
 
 func (s *Source) allTables() (list []*catalog.Table) {
@@ -323,7 +350,7 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 	x := &functionIndex{make(map[uint32]*function), make(map[string][]*function)}
 	index := relations().byName["pg_catalog.pg_proc"].index
 	source := &Source{Index: &Index{Snapshot: &catalog.Snapshot{}}}
-	for row := range source.Rows(Lookup("pg_catalog", "pg_proc"), nil) {
+	for row := range source.Rows(context.Background(), Lookup("pg_catalog", "pg_proc"), nil) {
 		f := &function{
 			oid: uint32(row[0].Int()), name: row[1].Text(), result: uint32(row[index["prorettype"]].Int()),
 			variadic: row[index["provariadic"]].Int() != 0, set: row[index["proretset"]].Bool(),
@@ -341,12 +368,28 @@ var functionsIndex = sync.OnceValue(func() *functionIndex {
 			f.args = append(f.args, t.OID)
 		}
 		x.byOID[f.oid] = f
+		x.byName[f.name] = append(x.byName[f.name], f)
 	}
 	return x
 })
 
-func functionByOID(oid uint32) *function     { return functionsIndex().byOID[oid] }
-func functionsNamed(name string) []*function { return functionsIndex().byName[name] }
+func functionByOID(oid uint32) *function { return functionsIndex().byOID[oid] }
+
+// functionsNamed are those of a name in some schemas.
+func (s *Source) functionsNamed(name string, schemas ...object.OID) []*function {
+	return slices.DeleteFunc(slices.Clone(functionsIndex().byName[name]), func(f *function) bool { return !slices.Contains(schemas, s.schemaOf(f)) })
+}
+
+// schemaOf is the schema of a function; 0 for one of an extension that was not created.
+func (s *Source) schemaOf(f *function) object.OID {
+	if f.oid < firstOwnFunction {
+		return catalog.CatalogSchema
+	}
+	if d := s.Extension(expr.ExtensionOf(f.name)); d != nil {
+		return d.Schema
+	}
+	return 0
+}
 
 // functionArguments is pg_get_function_arguments.
 func functionArguments(_ *Source, a []datum.Datum) (datum.Datum, error) {
@@ -371,10 +414,7 @@ func functionDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	case f.aggregate:
 		return datum.Null, pgerror.New(pgerror.WrongObjectType, "\"%s\" is an aggregate function", f.name)
 	}
-	schema := catalog.CatalogSchema
-	if d := s.Extension(expr.ExtensionOf(f.name)); d != nil && f.oid >= firstOwnFunction {
-		schema = d.Schema
-	}
+	schema := cmp.Or(s.schemaOf(f), catalog.CatalogSchema)
 	traits := map[string]string{"i": " IMMUTABLE", "s": " STABLE"}[f.volatility] + " PARALLEL SAFE"
 	if f.strict {
 		traits += " STRICT"

@@ -28,10 +28,12 @@ func indexColumns(c *class) []column {
 	x := indexOf(c)
 	list := make([]column, 0, len(x.Keys)+len(x.Include))
 	for i, k := range x.Keys {
-		name := "expr"
 		if k.Column >= 0 {
-			name = c.table.Columns[k.Column].Name
-		} else if e, err := expr.Decode(k.Value.Expr); err == nil {
+			list = append(list, plainColumn(i+1, &c.table.Columns[k.Column]))
+			continue
+		}
+		name := "expr"
+		if e, err := expr.Decode(k.Value.Expr); err == nil {
 			if f, _, ok := strings.Cut(expr.Format(e), "("); ok && f != "" {
 				name = f
 			}
@@ -39,7 +41,7 @@ func indexColumns(c *class) []column {
 		list = append(list, column{number: i + 1, name: name, typ: k.Type})
 	}
 	for _, i := range x.Include {
-		list = append(list, column{number: len(list) + 1, name: c.table.Columns[i].Name, typ: c.table.Columns[i].Type})
+		list = append(list, plainColumn(len(list)+1, &c.table.Columns[i]))
 	}
 	return list
 }
@@ -250,24 +252,26 @@ func checked(deferrable, deferred bool) string {
 // relationDefinition is the definition of a constraint that is about more than a row; NULL if there is none
 // of the number.
 func (s *Source) relationDefinition(oid uint32) datum.Datum {
-	for _, t := range s.Tables {
-		for i := range t.Indexes {
-			if x := &t.Indexes[i]; x.Constraint && constraintOID(x) == oid {
-				kind := constraintKind(x)
-				if x.NullsNotDistinct {
-					kind += " NULLS NOT DISTINCT"
-				}
-				kind += " (" + columnNames(t, x.Columns()) + ")"
-				if len(x.Include) > 0 {
-					kind += " INCLUDE (" + columnNames(t, x.Include) + ")"
-				}
-				return text(kind + checked(x.Deferrable, x.Deferred))
+	t := s.tableOfConstraint(oid)
+	if t == nil {
+		return datum.Null
+	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.Constraint && constraintOID(x) == oid {
+			kind := constraintKind(x)
+			if x.NullsNotDistinct {
+				kind += " NULLS NOT DISTINCT"
 			}
+			kind += " (" + columnNames(t, x.Columns()) + ")"
+			if len(x.Include) > 0 {
+				kind += " INCLUDE (" + columnNames(t, x.Include) + ")"
+			}
+			return text(kind + checked(x.Deferrable, x.Deferred))
 		}
-		for _, k := range s.foreignKeys(t) {
-			if uint32(k.OID) == oid {
-				return text(s.foreignKeyDefinition(t, k))
-			}
+	}
+	for _, k := range s.foreignKeys(t) {
+		if uint32(k.OID) == oid {
+			return text(s.foreignKeyDefinition(t, k))
 		}
 	}
 	return datum.Null

@@ -211,7 +211,7 @@ func (r *rows) constraints() (list []infoConstraint) {
 		}
 		for i := range c.table.Checks {
 			check := &c.table.Checks[i]
-			list = append(list, infoConstraint{c, check.Name, "CHECK", columnsIn(check.Expr), "(" + r.definitionOf(check.Expr, false) + ")", nil, nil})
+			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), "(" + r.definitionOf(check.Expr, false) + ")", nil, nil})
 		}
 		for i := range c.table.Columns {
 			if col := &c.table.Columns[i]; col.NotNull && !col.Dropped && !col.Hidden {

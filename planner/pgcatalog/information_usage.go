@@ -3,6 +3,8 @@ package pgcatalog
 import (
 	"slices"
 	"strconv"
+
+	"github.com/ssmr/ssmr/internal/expr"
 )
 
 // infoColumnColumnUsage is information_schema.column_column_usage: what generated columns are computed from.
@@ -15,7 +17,7 @@ func infoColumnColumnUsage(r *rows) {
 			if generated.Dropped || generated.Generated == nil {
 				continue
 			}
-			for _, i := range columnsIn(generated.Generated.Expr) {
+			for _, i := range expr.StoredColumns(generated.Generated.Expr) {
 				r.ofClass("table", c)
 				r.set("column_name", text(c.table.Columns[i].Name))
 				r.set("dependent_column", text(generated.Name))

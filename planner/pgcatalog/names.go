@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -27,16 +28,22 @@ func (s *Source) NameOf(t datum.Type, oid uint32) string {
 		}
 	case datum.RegProc.OID:
 		if f := functionByOID(oid); f != nil {
-			return s.qualified(catalog.CatalogSchema, f.name, len(functionsNamed(f.name)) == 1)
+			found := s.functionsNamed(f.name, s.Path...)
+			return s.qualified(cmp.Or(s.schemaOf(f), catalog.CatalogSchema), f.name, len(found) == 1 && found[0] == f)
 		}
 	case datum.RegProcedure.OID:
 		if f := functionByOID(oid); f != nil {
-			return expr.QuoteIdent(f.name) + "(" + typeNames(f.args, ",") + ")"
+			return s.FunctionName(f.name) + "(" + typeNames(f.args, ",") + ")"
 		}
 	case datum.RegCollation.OID:
 		return quotedIfAny(builtins("pg_collation").nameOf(oid))
-	case datum.RegOper.OID, datum.RegOperator.OID:
+	case datum.RegOper.OID:
 		return builtins("pg_operator").nameOf(oid)
+	case datum.RegOperator.OID:
+		if row := builtins("pg_operator").byOID[oid]; row != nil {
+			at := relations().byName["pg_catalog.pg_operator"].index
+			return row[1].Text() + "(" + cmp.Or(typeName(oidOf(row[at["oprleft"]])), "NONE") + "," + typeName(oidOf(row[at["oprright"]])) + ")"
+		}
 	}
 	return ""
 }
@@ -162,8 +169,10 @@ func (s *Source) OIDOf(t datum.Type, name string) (uint32, error) {
 		return 0, pgerror.New(pgerror.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", last)
 	}
 	var found []*function
-	if len(parts) == 1 || parts[0] == "pg_catalog" {
-		found = functionsNamed(last)
+	if len(parts) == 1 {
+		found = s.functionsNamed(last, s.Path...)
+	} else if schema := s.Schema(parts[len(parts)-2]); schema != nil {
+		found = s.functionsNamed(last, schema.ID)
 	}
 	if t.Is(datum.RegProcedure) {
 		return procedure(found, name, strings.TrimSuffix(strings.TrimSpace(args), ")"), hasArgs)

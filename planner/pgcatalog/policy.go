@@ -90,7 +90,7 @@ func policyDependencies(t *catalog.Table, i int) []dependency {
 		if c == nil {
 			continue
 		}
-		list = append(list, onColumns(policyRelation, oid, uint32(t.OID), columnsIn(c.Expr), "n")...)
+		list = append(list, onColumns(policyRelation, oid, uint32(t.OID), expr.StoredColumns(c.Expr), "n")...)
 		for k, n := range c.Names {
 			if k > 0 && len(n.Used) == 0 {
 				list = append(list, dependency{policyRelation, oid, 0, classRelation, uint32(n.Table), 0, "n"})

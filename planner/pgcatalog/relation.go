@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"context"
 	_ "embed" // for relations.txt
 	"iter"
 	"slices"
@@ -155,6 +156,7 @@ func Lookup(schema, name string) *plan.VirtualTable {
 // cannot be.
 type rows struct {
 	*Source
+	ctx      context.Context // ends what takes long before the first row; a cursor outlives it
 	relation *relation
 	equal    map[string]datum.Datum // see wanted
 	row      []datum.Datum
@@ -165,13 +167,14 @@ type rows struct {
 
 // Rows computes the rows of a relation that Lookup has found. equal has, for some of its columns, the one
 // value that rows are wanted of: others may be left out. A row is valid until the next one is made.
-func (s *Source) Rows(t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
+// ctx counts until the first row.
+func (s *Source) Rows(ctx context.Context, t *plan.VirtualTable, equal map[string]datum.Datum) iter.Seq2[[]datum.Datum, error] {
 	r := relations().byName[t.Schema+"."+t.Name]
 	return func(yield func([]datum.Datum, error) bool) {
 		if r == nil || r.rows == nil {
 			return
 		}
-		w := &rows{Source: s, relation: r, equal: equal, row: slices.Clone(r.zero)}
+		w := &rows{Source: s, ctx: ctx, relation: r, equal: equal, row: slices.Clone(r.zero)}
 		w.yield = func(row []datum.Datum) bool { return yield(row, nil) }
 		r.rows(w)
 		if w.err != nil && !w.ended {

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -84,7 +85,7 @@ func TestRowsFitTheirColumns(t *testing.T) {
 	for _, r := range relations().all {
 		byFirst := make(map[int64]int)
 		n := 0
-		for row, err := range s.Rows(&r.VirtualTable, nil) {
+		for row, err := range s.Rows(t.Context(), &r.VirtualTable, nil) {
 			if err != nil {
 				t.Fatalf("%s: %v", r.Name, err)
 			}
@@ -107,7 +108,7 @@ func TestRowsFitTheirColumns(t *testing.T) {
 		}
 		for oid, want := range byFirst {
 			got := 0
-			for row := range s.Rows(&r.VirtualTable, map[string]datum.Datum{r.Columns[0].Name: datum.NewInt(oid)}) {
+			for row := range s.Rows(t.Context(), &r.VirtualTable, map[string]datum.Datum{r.Columns[0].Name: datum.NewInt(oid)}) {
 				if row[0].Int() == oid {
 					got++
 				}
@@ -118,6 +119,24 @@ func TestRowsFitTheirColumns(t *testing.T) {
 			if len(byFirst) > 500 {
 				break
 			}
+		}
+	}
+}
+
+// TestDependentsHeedCancel holds that going through all tables for pg_depend ends with its statement, and that what
+// was found until then is not taken for all.
+func TestDependentsHeedCancel(t *testing.T) {
+	s := testSource(t)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, ctx := range []context.Context{cancelled, t.Context()} {
+		var last error
+		ofView := false
+		for row, err := range s.Rows(ctx, Lookup("pg_catalog", "pg_depend"), map[string]datum.Datum{"refobjid": datum.NewInt(16384)}) {
+			last, ofView = err, ofView || err == nil && row[0].Int() == rewriteRelation
+		}
+		if last != ctx.Err() || ofView != (last == nil) {
+			t.Errorf("ended with %v, not %v; a view was found: %v", last, ctx.Err(), ofView)
 		}
 	}
 }

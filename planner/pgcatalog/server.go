@@ -60,18 +60,29 @@ func pgInitPrivs(r *rows) {
 func pgDatabase(r *rows) { r.eachDatabase(r.database) }
 
 // eachDatabase calls pass with all databases, that of the session first, until it returns false.
-func (r *rows) eachDatabase(pass func(object.OID, string) bool) {
-	if !pass(r.DatabaseOID(), r.Database) {
+func (s *Source) eachDatabase(pass func(object.OID, string) bool) {
+	if !pass(s.DatabaseOID(), s.Database) {
 		return
 	}
-	if r.DatabaseOID() != catalog.Database && !pass(catalog.Database, r.FirstDatabase) {
+	if s.DatabaseOID() != catalog.Database && !pass(catalog.Database, s.FirstDatabase) {
 		return
 	}
-	for _, d := range r.Databases() {
-		if d.OID != r.DatabaseOID() && !pass(d.OID, d.Name) {
+	for _, d := range s.Databases() {
+		if d.OID != s.DatabaseOID() && !pass(d.OID, d.Name) {
 			return
 		}
 	}
+}
+
+// databaseName is the name of a database; empty if there is none.
+func (s *Source) databaseName(oid object.OID) (found string) {
+	s.eachDatabase(func(id object.OID, name string) bool {
+		if id == oid {
+			found = name
+		}
+		return found == ""
+	})
+	return found
 }
 
 func (r *rows) database(oid object.OID, name string) bool {

@@ -67,16 +67,15 @@ type Session struct {
 // Index finds what a snapshot of the catalog has by its numbers and names.
 type Index struct {
 	*catalog.Snapshot
-	once    sync.Once
-	classes []*class // ascending by number
-	byOID   map[uint32]*class
-	byName  map[catalog.Name]*class
-	byPart  map[uint32]*catalog.Table // by partOID of the first part
-	// dependents are the tables that depend on something, or whose parts do, by its number; see dependentTables.
-	dependents struct {
-		sync.Once
-		tables map[uint32][]*catalog.Table
-	}
+	once         sync.Once
+	classes      []*class // ascending by number
+	byOID        map[uint32]*class
+	byName       map[catalog.Name]*class
+	byPart       map[uint32]*catalog.Table // by partOID of the first part
+	byConstraint map[uint32]*catalog.Table
+	// dependents are the tables that depend on something, or whose parts do, by its number; nil until dependentTables has
+	// gone through all.
+	dependents atomic.Pointer[map[uint32][]*catalog.Table]
 }
 
 // Indexes keeps the Index of the newest snapshot that was asked for.
@@ -153,12 +152,15 @@ func (x *Index) build() {
 		for _, schema := range x.Schemas {
 			own[schema.ID] = true
 		}
-		x.byPart = make(map[uint32]*catalog.Table, len(x.Tables))
+		x.byPart, x.byConstraint = make(map[uint32]*catalog.Table, len(x.Tables)), make(map[uint32]*catalog.Table)
 		for _, t := range x.Tables {
 			if !own[t.Schema] {
 				continue
 			}
 			x.byPart[partOID(t, 0)] = t
+			for oid := range constraintsOf(t) {
+				x.byConstraint[oid] = t
+			}
 			kind := map[string]byte{"table": tableKind, "view": viewKind, "materialized view": matviewKind}[t.Kind()]
 			x.classes = append(x.classes, &class{oid: uint32(t.OID), schema: t.Schema, name: t.Name, kind: kind, table: t})
 			if !t.HiddenKey() {
@@ -193,6 +195,12 @@ func (x *Index) class(oid uint32) *class {
 func (x *Index) tableOfPart(oid uint32) *catalog.Table {
 	x.build()
 	return x.byPart[oid&^(1<<partBits-1)]
+}
+
+// tableOfConstraint finds the table that has a constraint; nil if there is none.
+func (x *Index) tableOfConstraint(oid uint32) *catalog.Table {
+	x.build()
+	return x.byConstraint[oid]
 }
 
 // classNamed finds a class by its name in a schema; nil if there is none.
