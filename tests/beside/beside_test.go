@@ -199,15 +199,34 @@ func TestPsqlPrintsTheSame(t *testing.T) {
 	if _, err := exec.LookPath("psql"); err != nil || !harness.HavePostgres() {
 		t.Skip("psql or a PostgreSQL server is not installed (Debian: postgresql)")
 	}
-	files, err := filepath.Glob("testdata/*.sql")
-	if err != nil {
-		t.Fatal(err)
+	psqlPrintsTheSame(t, "testdata/*.sql", psqlCommands)
+}
+
+// psqlCommands are the files with commands of psql's own.
+const psqlCommands = "testdata/psql/*.sql"
+
+// TestOtherVersionsOfPsql holds the same of psql's commands in other versions, which ask the catalog other things.
+func TestOtherVersionsOfPsql(t *testing.T) {
+	if len(harness.OtherClients()) == 0 || !harness.HavePostgres() {
+		t.Skip("POSTGRES_CLIENTS names no folders with other versions of psql, or no PostgreSQL server is installed")
 	}
-	commands, err := filepath.Glob("testdata/psql/*.sql") // with commands of psql's own
-	if err != nil {
-		t.Fatal(err)
+	for _, dir := range harness.OtherClients() {
+		t.Run(dir, func(t *testing.T) {
+			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+			psqlPrintsTheSame(t, psqlCommands)
+		})
 	}
-	files = append(files, commands...)
+}
+
+func psqlPrintsTheSame(t *testing.T, patterns ...string) {
+	var files []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, found...)
+	}
 	cluster := harness.Start(t, 1)
 	pg := harness.StartPostgres(t, 1)
 	for _, file := range files {

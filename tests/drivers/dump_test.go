@@ -1,6 +1,7 @@
 package drivers
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -23,7 +24,37 @@ func sorted(text string) string {
 // TestDump dumps a database and restores it into another one, whose dump is the same, and into PostgreSQL; from
 // there it comes back, with its database.
 func TestDump(t *testing.T) {
-	run := func(name string, args ...string) string {
+	run, archive := runner(t), dumpAndRestore(t)
+	if !harness.HavePostgres() {
+		t.Skip("no PostgreSQL server is installed to restore into (Debian: postgresql)")
+	}
+	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
+	run("pg_restore", "--exit-on-error", "--create", "-d", theirs+"/postgres", archive)
+	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")
+	run("pg_restore", "--exit-on-error", "--create", "-d", shared.user, archive)
+	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
+		t.Errorf("what has come back from PostgreSQL is\n%s", got)
+	}
+	run("dropdb", "dumped")
+}
+
+// TestDumpOfOtherVersions does the same with other versions of pg_dump and pg_restore. Since 17 these set a parameter that
+// PostgreSQL 15 does not have, so they restore into ssmr alone.
+func TestDumpOfOtherVersions(t *testing.T) {
+	if len(harness.OtherClients()) == 0 {
+		t.Skip("POSTGRES_CLIENTS names no folders with other versions of pg_dump")
+	}
+	for _, dir := range harness.OtherClients() {
+		t.Run(dir, func(t *testing.T) {
+			t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
+			dumpAndRestore(t)
+		})
+	}
+}
+
+// runner runs programs that have to succeed.
+func runner(t *testing.T) func(name string, args ...string) string {
+	return func(name string, args ...string) string {
 		t.Helper()
 		out, err := program(t, "", name, args...)
 		if err != nil {
@@ -31,7 +62,12 @@ func TestDump(t *testing.T) {
 		}
 		return notDumped.ReplaceAllString(out, "")
 	}
-	archive := filepath.Join(t.TempDir(), "dumped")
+}
+
+// dumpAndRestore goes from one database of ssmr to another. It returns an archive that PostgreSQL can take.
+func dumpAndRestore(t *testing.T) (archive string) {
+	run := runner(t)
+	archive = filepath.Join(t.TempDir(), "dumped")
 	run("createdb", "dumped")
 	run("createdb", "restored")
 	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "dumped", "-f", "testdata/dumped.sql")
@@ -49,6 +85,9 @@ func TestDump(t *testing.T) {
 	if strings.Contains(want, "ssmr") || strings.Contains(want, "ON SCHEMA pg_catalog") {
 		t.Errorf("what every database has is in the dump:\n%s", want)
 	}
+	script := filepath.Join(t.TempDir(), "dumped.sql")
+	run("pg_dump", "--clean", "--if-exists", "-f", script, "dumped")
+	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "restored", "-f", script)
 	run("psql", "-Xqc", "TRUNCATE users, shop.mails, shop.keyless, spelt CASCADE", "restored")
 	run("pg_restore", "--exit-on-error", "--data-only", "--disable-triggers", "-d", "restored", archive)
 	run("psql", "-Xqc", "CREATE TABLE placed (room int, id int, PRIMARY KEY (room, id)) WITH (placement = 'least_loaded', 'placement.group' = 'room')", "dumped")
@@ -58,16 +97,5 @@ func TestDump(t *testing.T) {
 	run("pg_dump", "-Fc", "-f", archive, "dbname=dumped options=-cssmr.show_placement=off")
 	run("dropdb", "dumped")
 	run("dropdb", "restored")
-
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to restore into (Debian: postgresql)")
-	}
-	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
-	run("pg_restore", "--exit-on-error", "--create", "-d", theirs+"/postgres", archive)
-	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")
-	run("pg_restore", "--exit-on-error", "--create", "-d", shared.user, archive)
-	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
-		t.Errorf("what has come back from PostgreSQL is\n%s", got)
-	}
-	run("dropdb", "dumped")
+	return archive
 }

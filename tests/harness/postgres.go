@@ -18,6 +18,10 @@ import (
 // compare with.
 func HavePostgres() bool { return postgresBin() != "" }
 
+// OtherClients are the folders in which other versions of psql, pg_dump and their kin are: those that the variable
+// POSTGRES_CLIENTS lists, as PATH does.
+func OtherClients() []string { return filepath.SplitList(os.Getenv("POSTGRES_CLIENTS")) }
+
 // StartPostgres starts a PostgreSQL primary whose commits wait for one of its
 // standbys (none for one server), ends it with the test, and returns its address.
 // The user is postgres, the database postgres.
