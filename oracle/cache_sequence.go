@@ -120,7 +120,7 @@ func (c *Cache) fill(ctx context.Context, d *catalog.Definition, b *block, n int
 	}
 	asked := time.Now()
 	answer, err := c.askSequence(ctx, d, size)
-	if err != nil || answer.stale {
+	if err != nil || answer.stale || answer.n > 0 && answer.step != d.Sequence.Increment {
 		return true, err
 	}
 	if answer.epoch != b.epoch {

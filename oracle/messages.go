@@ -133,14 +133,14 @@ func decodeAssignRequest(b []byte) ([]catalog.Assignment, error) {
 // append encodes the answer to a question for values of a sequence.
 func (t *taken) append(dst []byte) []byte {
 	dst = binary.AppendVarint(appendBool(dst, t.stale), t.first)
-	dst = binary.AppendVarint(dst, t.n)
+	dst = binary.AppendVarint(binary.AppendVarint(dst, t.n), t.step)
 	dst = appendBool(binary.AppendVarint(dst, t.Last), t.Called)
 	return binary.AppendUvarint(binary.AppendUvarint(dst, t.epoch), t.holder)
 }
 
 func decodeTaken(b []byte) (taken, error) {
 	d := decoder{b: b}
-	t := taken{stale: d.bool(), first: d.varint(), n: d.varint()}
+	t := taken{stale: d.bool(), first: d.varint(), n: d.varint(), step: d.varint()}
 	t.Last, t.Called = d.varint(), d.bool()
 	t.epoch, t.holder = d.uvarint(), d.uvarint()
 	return t, d.end()

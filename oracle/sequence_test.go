@@ -120,3 +120,19 @@ func TestSequenceEnds(t *testing.T) {
 		t.Errorf("a sequence that cycles goes on with %v, %v", v, err)
 	}
 }
+
+// A node that has not heard of another increment yet gives out no value that the oracle has not reserved.
+func TestSequenceWithOldIncrement(t *testing.T) {
+	o := startOracle(t)
+	wide := catalog.NewSequence(datum.Int8)
+	wide.Increment = 10
+	id := o.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "s", Sequence: wide})
+	old := o.cache.Catalog().Definitions[id]
+	next, narrow := *old, *old.Sequence
+	next.Sequence, narrow.Increment = &narrow, 1
+	o.define(next)
+	b := &block{size: firstBlock}
+	if stale, err := o.cache.fill(o.ctx(), old, b, 1); err != nil || !stale {
+		t.Errorf("the node has %+v, %v; the oracle counts by 1", b.Block, err)
+	}
+}

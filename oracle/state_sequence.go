@@ -28,6 +28,7 @@ type taken struct {
 	stale bool // there is no such sequence, or no such state
 	first int64
 	n     int64 // 0: there are no more values, or none were asked for
+	step  int64 // between them
 	sequence
 }
 
@@ -76,7 +77,7 @@ func (t *tx) allocate(c *allocate) taken {
 	if d == nil || c.count == 0 || c.count > maxSequenceBlock {
 		return taken{stale: true}
 	}
-	answer := taken{}
+	answer := taken{step: d.Sequence.Increment}
 	if answer.first, answer.n, s.Position = d.Sequence.Take(s.Position, int64(c.count)); answer.n > 0 {
 		if s.holder != 0 && s.holder != c.holder {
 			s.holder = manyHolders
