@@ -128,7 +128,7 @@ func (e *Execution) writesInSteps() bool {
 	if n, inserts := root.(*plan.Insert); inserts {
 		modifies = n.Updates != nil
 	}
-	return modifies || e.plan.Changes() || e.constrained()
+	return modifies || e.plan.Changes() || e.constrained() || changesMore(root)
 }
 
 // prepare sets up what expressions and stages are computed with.

@@ -174,7 +174,7 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 }
 
 // relabel gives a value of an enum another label. The enum comes first: from then on the draft fails for what others make that may have the old one.
-func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.Relabelled) (err error) {
+func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.Relabelled) error {
 	draft := e.schema()
 	if e.catalog().Version != r.Catalog {
 		return ErrReplan
@@ -182,12 +182,6 @@ func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, 
 	if err := e.tx.checkBeforeRefill(ctx, r.Keys); err != nil {
 		return err
 	}
-	mark := e.tx.draft.Mark()
-	defer func() {
-		if err != nil { // the statement may be started again
-			e.tx.undoSchema(mark)
-		}
-	}()
 	if err := e.changed(ctx, draft.ChangeDefinitions(ctx, enum)); err != nil {
 		return err
 	}
