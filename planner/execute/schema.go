@@ -30,7 +30,7 @@ func (e *Execution) createTable(ctx context.Context, c *plan.CreateTable) error 
 		e.settings.notice(plan.ExistsNotice(c.Spec.Table.Name))
 		return nil
 	}
-	release, err := e.exclusive(ctx, e.parents(c.Spec.Table))
+	release, err := e.exclusiveWithParents(ctx, c.Spec.Table, nil)
 	if err != nil {
 		return err
 	}
@@ -45,14 +45,29 @@ func (e *Execution) createTable(ctx context.Context, c *plan.CreateTable) error 
 	return e.tell(c.Notices)
 }
 
-// parents are the tables that new foreign keys of a table refer to: they change, too.
-func (e *Execution) parents(t *catalog.Table) (list []*catalog.Table) {
-	for i := range t.ForeignKeys {
-		if k := &t.ForeignKeys[i]; k.OID == 0 && k.Parent != 0 {
-			list = append(list, e.catalog().TableByOID(k.Parent))
+// exclusiveWithParents is exclusive of a table, nil where it is new, and of those that the new foreign keys of its wanted descriptor refer
+// to: they change, too. The error is ErrReplan where one of these is not what the keys were planned against.
+func (e *Execution) exclusiveWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
+	var parents []*catalog.Table
+	for _, p := range e.plan.Tables {
+		if slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Parent == p.OID }) && p.OID != wanted.OID {
+			parents = append(parents, p)
 		}
 	}
-	return list
+	if release, err = e.exclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 {
+		return release, err
+	}
+	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
+		release()
+		return nil, e.x.unasked(ctx, err)
+	}
+	for _, p := range parents {
+		if now := e.catalog().Tables[p.ID]; (now == nil || now.Version != p.Version) && e.tx.own(p.ID) == nil {
+			release()
+			return nil, ErrReplan
+		}
+	}
+	return release, nil
 }
 
 func (e *Execution) tablesOf(refs []catalog.TableRef) []*catalog.Table {
@@ -65,7 +80,7 @@ func (e *Execution) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 
 // alter replaces a descriptor.
 func (e *Execution) alter(ctx context.Context, change catalog.Change) (*catalog.Table, error) {
-	release, err := e.exclusive(ctx, append(e.parents(change.Table), e.catalog().Tables[change.Base.ID]))
+	release, err := e.exclusiveWithParents(ctx, change.Table, e.catalog().Tables[change.Base.ID])
 	if err != nil {
 		return nil, err
 	}
