@@ -148,10 +148,10 @@ func added(wanted, t *catalog.Table) map[object.OID]bool {
 	return own
 }
 
-// builds reports whether a wanted descriptor has an index or a foreign key that is new.
+// builds reports whether a wanted descriptor has an index or a foreign key that is new, and is built from the rows.
 func builds(wanted *catalog.Table) bool {
-	return slices.ContainsFunc(wanted.Indexes, func(x catalog.Index) bool { return x.OID == 0 }) ||
-		slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 })
+	return slices.ContainsFunc(wanted.Indexes, func(x catalog.Index) bool { return x.OID == 0 && x.Building }) ||
+		slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 
 func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
