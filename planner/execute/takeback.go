@@ -12,27 +12,27 @@ import (
 
 // addition is what a statement has added to a table, or is to check of it.
 type addition struct {
-	table object.OID
-	made  map[object.OID]bool // indexes and foreign keys
-	// checked were there before. They go with a failure only while nobody has completed their first build.
-	checked []object.OID
-	notNull []int // columns
+	table   object.OID
+	made    map[object.OID]bool // indexes and foreign keys
+	checked []object.OID        // those that were there before
+	notNull []int               // columns
 }
 
-// without is a table that has lost the addition; nil where it has nothing of it.
+// without is a table that has lost the addition; nil where it has nothing of it. What another session has completed meanwhile stays: that one
+// relies on it.
 func (a *addition) without(t *catalog.Table) *catalog.Table {
-	goes := func(id object.OID, building bool) bool {
-		return a.made[id] || building && slices.Contains(a.checked, id)
+	goes := func(id object.OID, unfinished bool) bool {
+		return unfinished && (a.made[id] || slices.Contains(a.checked, id))
 	}
 	next := *t
-	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return goes(x.OID, x.Building) })
+	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return goes(x.OID, x.Building || !x.Global()) })
 	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return goes(k.OID, k.Building) })
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
 	}
 	next.Columns = slices.Clone(t.Columns)
 	for _, i := range a.notNull {
-		next.Columns[i].NotNull = slices.Contains(t.PrimaryKey, i)
+		next.Columns[i].NotNull = slices.Contains(t.PrimaryKey, i) || slices.Contains(next.DeclaredKey(), i)
 	}
 	return &next
 }
