@@ -146,6 +146,9 @@ func (a *alterer) rewritable(i int, to datum.Type, equal bool) error {
 	}
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		recheck(r.Key, r.Key.To)
+		if r.Key.NotValid && slices.Contains(a.plan.Recheck, r.Key.OID) { // it is not checked now: who is validating it has to begin again
+			a.changing(r.Table)
+		}
 	}
 	if !slices.Contains(a.table.PrimaryKey, i) {
 		return nil
