@@ -101,9 +101,9 @@ func (a *alterer) skipBuilds() {
 	}
 }
 
-// mayBeRefused reports whether the statement builds a unique index or a foreign key that the rows may break.
+// mayBeRefused reports whether the statement builds a global index or a foreign key: the rows may break it, or the build be cancelled.
 func (a *alterer) mayBeRefused() bool {
-	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Unique && x.Entries == 0 && x.Building }) ||
+	return slices.ContainsFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Entries == 0 && x.Building }) ||
 		slices.ContainsFunc(a.table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
 }
 

@@ -62,7 +62,7 @@ type Truncate struct {
 
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
-	// Atomic says that the statement has to be a transaction: the rows may refuse what it builds, and it changes more than
+	// Atomic says that the statement has to be a transaction: what it builds may fail, and it changes more than
 	// is taken back with that.
 	Atomic bool
 	Spec   catalog.Change
