@@ -82,6 +82,19 @@ func (x *Index) Columns() []int {
 	return list
 }
 
+// Expressions are the keys that are no columns, and the condition.
+func (x *Index) Expressions() (list []*Condition) {
+	for i := range x.Keys {
+		if v := x.Keys[i].Value; v != nil {
+			list = append(list, v)
+		}
+	}
+	if x.Where != nil {
+		list = append(list, x.Where)
+	}
+	return list
+}
+
 // GroupEntries has the entries of those unique indexes live in the table's groups that can, and have none yet.
 func (t *Table) GroupEntries() {
 	for i := range t.Indexes {

@@ -60,9 +60,15 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Collation, err = collation(x.Collation, to); err != nil {
 		return err
 	}
+	widened := stays && to.IsInteger() && !c.Type.Is(to)
 	c.Type, c.Domain, a.changed = to, domain, true
 	if err := a.rereadConditions(i); err != nil {
 		return err
+	}
+	if widened {
+		if err := a.recompute(i); err != nil {
+			return err
+		}
 	}
 	if c.Identity {
 		if err := a.alterIdentity(x, c, &ast.SequenceOptions{Type: &x.Type}); err != nil {
@@ -70,6 +76,29 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 		}
 	}
 	return a.retypeKeys(i, stays)
+}
+
+// recompute has the conditions tested again, and the global entries made anew, that are computed of a column whose rows stay as they are: the
+// same number can give another result as a larger integer (to_hex(-1), 1 << 31).
+func (a *alterer) recompute(column int) error {
+	for _, c := range a.table.Checks {
+		reads, err := readsColumn(c.Expr, column)
+		if err != nil {
+			return err
+		}
+		a.fresh[c.Name] = a.fresh[c.Name] || reads
+	}
+	for n := range a.table.Indexes {
+		x := &a.table.Indexes[n]
+		for _, c := range x.Expressions() {
+			if reads, err := readsColumn(c.Expr, column); err != nil {
+				return err
+			} else if reads && x.Global() {
+				x.Entries, x.Building = 0, true
+			}
+		}
+	}
+	return nil
 }
 
 // sameDomain reports whether two columns are of one domain, or both of none.

@@ -148,8 +148,9 @@ func sameKeys(a, b *catalog.Table, id object.OID) bool {
 	if i < 0 || j < 0 {
 		return false
 	}
-	for _, c := range a.Indexes[i].Reads { // the column may have got another type
-		if c >= len(b.Columns) || !sameKind(a.Columns[c].Type, b.Columns[c].Type) {
+	computes := len(a.Indexes[i].Expressions()) > 0 // equal values of two types can give different results: f * f of real and of double precision
+	for _, c := range a.Indexes[i].Reads {          // the column may have got another type
+		if c >= len(b.Columns) || !sameKind(a.Columns[c].Type, b.Columns[c].Type) || computes && !a.Columns[c].Type.Is(b.Columns[c].Type) {
 			return false
 		}
 	}
