@@ -127,3 +127,46 @@ func TestBuildBesideHeldTable(t *testing.T) {
 		}
 	}
 }
+
+// TestFailedBuildLeavesWhatOthersCompleted holds that a statement which fails does not take its index from a foreign key.
+func TestFailedBuildLeavesWhatOthersCompleted(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	holder, builder := harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, holder, "CREATE TABLE item (id int PRIMARY KEY, code int); CREATE TABLE line (code int)")
+	harness.MustExec(t, holder, "INSERT INTO item SELECT n, n FROM generate_series(1, 30000) AS n")
+	done := waiting(t, node, builder, "CREATE UNIQUE INDEX built ON item (code)", "SELECT count(pid) FROM ssmr.jobs")
+	harness.MustExec(t, holder, "BEGIN; ALTER TABLE item ALTER code TYPE numeric; ALTER TABLE line ADD FOREIGN KEY (code) REFERENCES item (code)")
+	count(t, node, fmt.Sprintf("SELECT pg_cancel_backend(%d)::int", builder.PgConn().PID()))
+	t.Log(<-done)
+	harness.MustExec(t, holder, "COMMIT")
+	for range 50 { // it would go a moment later
+		harness.MustExec(t, holder, "INSERT INTO line VALUES (1)")
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// TestFailedChangeDropsNoForeignKey holds that a foreign key is upheld all the time while a statement that drops it looks at rows, and fails.
+func TestFailedChangeDropsNoForeignKey(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	changer, deleter := harness.Connect(t, node), harness.Connect(t, node)
+	harness.MustExec(t, changer, `CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY); INSERT INTO parent VALUES (1);
+		CREATE TABLE child (id int PRIMARY KEY, parent int CONSTRAINT k REFERENCES parent); INSERT INTO child VALUES (1, 1)`)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for range 20 {
+			if _, err := changer.Exec(t.Context(), "ALTER TABLE child DROP CONSTRAINT k, ADD other int NOT NULL REFERENCES other"); harness.SQLState(err) != "23502" {
+				t.Errorf("the change: %v, want 23502", err)
+			}
+		}
+	}()
+	for ended := false; !ended; {
+		select {
+		case <-done:
+			ended = true
+		default:
+			_, _ = deleter.Exec(t.Context(), "DELETE FROM parent")
+		}
+	}
+	wantSound(t, deleter, "child")
+}
