@@ -2,9 +2,12 @@ package planner
 
 import (
 	"context"
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/memory"
 )
 
@@ -45,5 +48,35 @@ func TestUnfinishedBuildsGoOn(t *testing.T) {
 	}
 	if err := c.query(ctx, "INSERT INTO t VALUES (3, 2)"); sqlState(err) != "23505" {
 		t.Errorf("a duplicate: %v", err)
+	}
+}
+
+// TestUnfinishedBuildsOfEmptiedTable holds that builds go on with the table that has taken the place of theirs meanwhile.
+func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
+	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
+	c := j.connect()
+	c.do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID, ADD FOREIGN KEY (n) REFERENCES queue NOT VALID")
+	table := func() *catalog.Table { return j.world.Catalog().Relation("public", "job") }
+	next := *table()
+	next.ForeignKeys = slices.Clone(next.ForeignKeys)
+	for i := range next.ForeignKeys {
+		next.ForeignKeys[i].Building, next.ForeignKeys[i].NotValid = true, false
+	}
+	if _, err := j.world.AlterTable(ctx, catalog.Change{Base: catalog.TableRef{ID: next.ID, Version: next.Version, Name: "job"}, Table: &next}); err != nil {
+		t.Fatal(err)
+	}
+	var emptied atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" && emptied.CompareAndSwap(false, true) {
+			c.do(t, "TRUNCATE job")
+		}
+		return nil
+	})
+	builds := j.backend.UnfinishedBuilds()
+	for range 4 {
+		builds.Resume(ctx)
+	}
+	if keys := table().ForeignKeys; !emptied.Load() || len(keys) != 2 || len(table().Unfinished()) != 0 {
+		t.Errorf("emptied: %v, foreign keys: %+v", emptied.Load(), keys)
 	}
 }

@@ -219,6 +219,9 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		return err
 	}
 	if t := e.catalog().Tables[a.Spec.Base.ID]; a.None && len(a.Validate) > 0 {
+		if t == nil { // it was dropped, or emptied, since the plan was made
+			return ErrReplan
+		}
 		if err := e.build(ctx, a, t); err != nil {
 			return err
 		}
