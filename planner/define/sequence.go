@@ -243,6 +243,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 			return err
 		}
 	}
+	s.First = min(max(s.First, s.Min), s.Max) // it counts only until a value is given, or set
 	if n, ok := v["cache"]; ok {
 		if s.Cache = n; n <= 0 {
 			return invalid("CACHE (%d) must be greater than zero", n)

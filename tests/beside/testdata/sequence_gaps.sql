@@ -18,3 +18,10 @@ INSERT INTO club.member (name) VALUES ('restarted') RETURNING id;
 TRUNCATE club.member RESTART IDENTITY;
 INSERT INTO club.member (name) VALUES ('emptied') RETURNING id;
 DROP SCHEMA club CASCADE;
+
+-- Limits need not hold the value that a sequence has once begun with.
+CREATE SEQUENCE far;
+SELECT setval('far', 5000);
+ALTER SEQUENCE far MINVALUE 1000 START 1000;
+SELECT nextval('far');
+DROP SEQUENCE far;
