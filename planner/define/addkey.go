@@ -65,7 +65,7 @@ func (a *alterer) useIndex(con *ast.Constraint) error {
 		return err.At(con.Position())
 	}
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
-		if used, _ := a.base.UniqueKey(r.Key.To); con.Deferrable && used != nil && used.OID == x.OID {
+		if con.Deferrable && a.needsIndex(r.Key, x.OID) {
 			return pgerror.NotSupported("a deferrable constraint by index %q, which foreign key %q refers to,", x.Name, r.Key.Name).At(con.Position())
 		}
 	}

@@ -365,10 +365,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 // removeIndex takes an index from the table, with the foreign keys that need it, or is refused for them.
 func (a *alterer) removeIndex(i int, cascade bool, what string) error {
 	index := a.table.Indexes[i]
-	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool {
-		x, _ := a.base.UniqueKey(k.To)
-		return x != nil && x.OID == index.OID
-	}, "index "+index.Name)
+	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool { return a.needsIndex(k, index.OID) }, "index "+index.Name)
 	if err := a.cascadeTo(needing, cascade, what); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 )
 
 // dropReferrers drops the foreign keys that need a part of the table, and lists them. on is that part as messages have it.
@@ -20,6 +21,14 @@ func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on strin
 		child.ForeignKeys = slices.DeleteFunc(child.ForeignKeys, same)
 	}
 	return list
+}
+
+// needsIndex reports whether a foreign key finds its parents by an index: before the statement, or by what that has left so far.
+func (a *alterer) needsIndex(k *catalog.ForeignKey, index object.OID) bool {
+	return slices.ContainsFunc([]*catalog.Table{a.base, asBuilt(a.table)}, func(t *catalog.Table) bool {
+		x, _ := t.UniqueKey(k.To)
+		return x != nil && x.OID == index
+	})
 }
 
 // changing is a table for the statement to change: its own, or another one that it then changes, too.

@@ -79,7 +79,7 @@ func (a *alterer) reinsert() {
 func (a *alterer) dropKey(cascade bool) error {
 	needing := a.dropReferrers(func(k *catalog.ForeignKey) bool {
 		x, ok := a.base.UniqueKey(k.To)
-		return ok && x == nil && a.base.UniqueIndex(k.To) == nil
+		return ok && x == nil && asBuilt(a.table).UniqueIndex(k.To) == nil
 	}, "index "+a.base.KeyName)
 	if err := a.cascadeTo(needing, cascade, "constraint "+a.base.KeyName+" on table "+a.binder.Shown(a.base)); err != nil {
 		return err
