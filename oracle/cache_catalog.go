@@ -205,7 +205,7 @@ func (c *Cache) change(ctx context.Context, m *schemaRequest) (*schemaReply, err
 	if err := c.Refresh(ctx); err != nil {
 		return nil, unknownOutcome(err, true, "schema change")
 	}
-	return reply, nil
+	return reply, c.awaitLeases(ctx, reply.Voided)
 }
 
 // Move has objects moved and returns when all are that can be. A policy does not wait for large groups.

@@ -20,7 +20,7 @@ const (
 	// maxSequences bounds the sequences that a node keeps blocks of.
 	maxSequences = 4096
 	// sequenceLease is how long a node gives out values of a block before it asks whether the
-	// sequence has been set meanwhile. Who sets one that other nodes have blocks of waits as long.
+	// sequence has been set meanwhile. Who sets or restarts one that other nodes have blocks of waits as long.
 	sequenceLease = time.Second
 )
 
@@ -172,10 +172,25 @@ func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.P
 	return c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (bool, error) {
 		b.Block = catalog.Block{}
 		restart := catalog.SequenceRestart{Sequence: id, State: d.Sequence.State, To: to}
-		_, err := c.client.schema(ctx, &schemaRequest{Sequence: &restart, Holder: c.sequences.holder})
+		reply, err := c.client.schema(ctx, &schemaRequest{Sequence: &restart})
 		if e := pgerror.As(err); e != nil && e.Code == pgerror.SerializationFailure {
 			return true, nil
+		} else if err != nil {
+			return false, err
 		}
-		return false, err
+		return false, c.awaitLeases(ctx, reply.Voided)
 	})
+}
+
+// awaitLeases waits until no other node gives out values of blocks that a change has made void. holder is who has taken these.
+func (c *Cache) awaitLeases(ctx context.Context, holder uint64) error {
+	if holder == 0 || holder == c.sequences.holder {
+		return nil
+	}
+	select {
+	case <-time.After(sequenceLease + sequenceLease/10): // clocks may run differently
+		return nil
+	case <-ctx.Done():
+		return unknownOutcome(ctx.Err(), true, "schema change")
+	}
 }

@@ -168,7 +168,6 @@ type allocate struct {
 type restartSequence struct {
 	Request RequestID
 	Restart catalog.SequenceRestart
-	Holder  uint64 // the cache that has dropped its own block
 }
 
 type createTable struct {

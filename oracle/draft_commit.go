@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -65,6 +66,7 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 			d.c.drafts.leave(d)
 			_ = d.c.Refresh(ctx) // it is committed; others who need the newest catalog ask, too
 			d.c.drafts.ungroup(d)
+			_ = d.c.awaitLeases(ctx, reply.Voided)
 			return nil, nil
 		default:
 			return catalog.DecisionTable(d.decision), nil
@@ -81,8 +83,9 @@ func (d *Draft) Commit(ctx context.Context) {
 	defer cancel()
 	defer d.c.drafts.ungroup(d)
 	d.c.drafts.leave(d)
-	if d.c.conclude(ctx, &concludeDraft{Draft: d.id, Commit: true}) == nil {
+	if voided, err := d.c.conclude(ctx, &concludeDraft{Draft: d.id, Commit: true}); err == nil {
 		_ = d.c.Refresh(ctx)
+		_ = d.c.awaitLeases(ctx, voided)
 	}
 }
 
@@ -100,12 +103,15 @@ func (d *Draft) Abandon() {
 	d.c.drafts.leave(d)
 }
 
-func (c *Cache) conclude(ctx context.Context, m *concludeDraft) error {
+// conclude ends a draft. voided is for awaitLeases.
+func (c *Cache) conclude(ctx context.Context, m *concludeDraft) (voided uint64, err error) {
 	req, err := json.Marshal(m)
-	if err == nil {
-		_, err = c.client.call(ctx, methodConclude, req)
+	if err != nil {
+		return 0, err
 	}
-	return err
+	answer, err := c.client.call(ctx, methodConclude, req)
+	voided, _ = binary.Uvarint(answer)
+	return voided, err
 }
 
 // drafts are those of a node that the oracle may know of.
@@ -208,7 +214,7 @@ func (c *Cache) keepDrafts() {
 		ended, live := c.drafts.take()
 		for _, m := range ended {
 			ctx, cancel := context.WithTimeout(c.ctx, concludeFor)
-			_ = c.conclude(ctx, m) // what is not heard of is given up by the oracle
+			_, _ = c.conclude(ctx, m) // what is not heard of is given up by the oracle
 			cancel()
 		}
 		if renew && len(live) > 0 {
@@ -244,8 +250,9 @@ func (s *Service) handleConclude(ctx context.Context, req []byte) ([]byte, error
 	if err := json.Unmarshal(req, c); err != nil {
 		return nil, errMalformed
 	}
-	_, err := s.propose(ctx, c)
-	return nil, err
+	result, err := s.propose(ctx, c)
+	voided, _ := result.(uint64)
+	return binary.AppendUvarint(nil, voided), err
 }
 
 // handleRenew hears of drafts that go on, and answers for each whether it is known.

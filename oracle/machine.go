@@ -154,6 +154,7 @@ func (m *Machine) FinishEntry() {
 }
 
 func (t *tx) execute(c logCommand) any {
+	t.voided = 0
 	switch c := c.(type) {
 	case *initialise:
 		return t.initialise(c)
@@ -204,6 +205,7 @@ func (t *tx) execute(c logCommand) any {
 		return t.prepare(c)
 	case *concludeDraft:
 		t.conclude(c)
+		return t.voided
 	case *advance:
 		t.advance(c)
 	case *adopt:

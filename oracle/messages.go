@@ -204,7 +204,6 @@ type schemaRequest struct {
 	Policy      *catalog.PolicyChange     `json:",omitempty"`
 	Partition   *catalog.PartitionChange  `json:",omitempty"`
 	Sequence    *catalog.SequenceRestart  `json:",omitempty"`
-	Holder      uint64                    `json:",omitempty"` // of blocks of values: who asks
 	Roles       *catalog.RoleChange       `json:",omitempty"`
 	Entries     *catalog.EntryChange      `json:",omitempty"`
 	Schema      *catalog.SchemaChange     `json:",omitempty"`
@@ -234,7 +233,7 @@ func (m *schemaRequest) unchecked() logCommand {
 	case m.Partition != nil:
 		return &changePartition{Request: m.Request, Change: *m.Partition}
 	case m.Sequence != nil:
-		return &restartSequence{Request: m.Request, Restart: *m.Sequence, Holder: m.Holder}
+		return &restartSequence{Request: m.Request, Restart: *m.Sequence}
 	case m.Roles != nil:
 		return &changeRoles{Request: m.Request, Change: *m.Roles}
 	case m.Entries != nil:
@@ -333,6 +332,7 @@ type schemaReply struct {
 	Table   object.TableID
 	Numbers *numbers       `json:",omitempty"`
 	Stale   bool           `json:",omitempty"`
+	Voided  uint64         `json:",omitempty"` // as in request
 	Err     *pgerror.Error `json:",omitempty"`
 }
 

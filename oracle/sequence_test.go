@@ -136,3 +136,64 @@ func TestSequenceWithOldIncrement(t *testing.T) {
 		t.Errorf("the node has %+v, %v; the oracle counts by 1", b.Block, err)
 	}
 }
+
+// When a change that gives a sequence a new state has returned, a node that has not heard of it gives out no value of the old one.
+func TestSequenceBeginsAnewEverywhere(t *testing.T) {
+	restart := func(o *oracleUnderTest, id object.OID) catalog.DefinitionChange {
+		d := *o.cache.Catalog().Definitions[id]
+		s := *d.Sequence
+		d.Sequence, s.State = &s, 0
+		return catalog.DefinitionChange{Set: []catalog.Definition{d}}
+	}
+	inDraft := func(alone bool) func(*oracleUnderTest, *catalog.Table) error {
+		return func(o *oracleUnderTest, table *catalog.Table) error {
+			d := o.newDraft(1)
+			err := d.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
+			if err == nil {
+				_, err = d.Prepare(o.ctx(), alone)
+			}
+			if err == nil && !alone {
+				d.Commit(o.ctx())
+			}
+			return err
+		}
+	}
+	for name, change := range map[string]func(*oracleUnderTest, *catalog.Table) error{
+		"restart": func(o *oracleUnderTest, table *catalog.Table) error {
+			return o.cache.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
+		},
+		"truncate": func(o *oracleUnderTest, table *catalog.Table) error {
+			return o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{{ID: table.ID, Version: table.Version}}, RestartIdentity: true})
+		},
+		"draft alone":     inDraft(true),
+		"draft with rows": inDraft(false),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := startOracle(t)
+			spec := tableSpec("t", true)
+			spec.Table.Columns[0].Serial = true
+			table, _, err := o.cache.CreateTable(o.ctx(), spec)
+			if err != nil {
+				t.Fatal(err)
+			}
+			other, err := NewCache(CacheConfig{}, o.client)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer other.Close()
+			id := table.Columns[0].Sequence
+			if _, err := other.AllocateSequence(o.ctx(), id, 5); err != nil {
+				t.Fatal(err)
+			}
+			old := other.Catalog()
+			if err := change(o, table); err != nil {
+				t.Fatal(err)
+			}
+			other.snapshot.Store(old)
+			if v, err := other.AllocateSequence(o.ctx(), id, 1); err != nil || v.First != 1 {
+				t.Errorf("the first value is %d, %v", v.First, err)
+			}
+		})
+	}
+}

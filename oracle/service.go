@@ -451,14 +451,8 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 				}
 			}
 		}
-		if known && r.Done && r.Leased {
-			// Clocks may run differently.
-			if _, err := s.await(ctx, nil, time.After(sequenceLease+sequenceLease/10)); err != nil {
-				return nil, err
-			}
-		}
 		if known && r.Done {
-			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Numbers: r.Numbers, Stale: r.Stale, Err: r.Err})
+			return json.Marshal(schemaReply{Created: r.Created, Table: r.Table, Numbers: r.Numbers, Stale: r.Stale, Voided: r.Voided, Err: r.Err})
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil {
 			return nil, err

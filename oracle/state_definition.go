@@ -136,6 +136,7 @@ func (t *tx) setState(d *catalog.Definition) {
 		d.Sequence = &s
 	}
 	if old := t.definitions[d.OID]; old != nil && old.Sequence.State != d.Sequence.State {
+		t.voided = withHolder(t.voided, t.sequences[old.Sequence.State].holder)
 		t.removeSequence(old.Sequence.State)
 	}
 }

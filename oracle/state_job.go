@@ -171,6 +171,10 @@ func (t *tx) takeAway(j *job) {
 	if j.Kind == jobDrop {
 		j.Tables = append(j.Tables, t.groupsGone(j.Tables)...)
 	}
+	if r := t.requests[j.Request]; r != nil && t.voided != 0 {
+		r.Voided = t.voided
+		t.saveRequest(r)
+	}
 	t.removeSchemas(j.Schemas)
 	j.Phase = phaseInstall
 }

@@ -17,7 +17,7 @@ type request struct {
 	Job      uint64 // 0 where nothing is to be waited for
 	Done     bool
 	Created  bool           // CreateTable made the table
-	Leased   bool           `json:",omitempty"` // other nodes may have values of the sequence that was set
+	Voided   uint64         `json:",omitempty"` // as in tx
 	Table    object.TableID `json:",omitempty"`
 	Numbers  *numbers       `json:",omitempty"` // that a draft was given
 	Stale    bool           `json:",omitempty"` // it was prepared from an older catalog
@@ -43,7 +43,7 @@ func (t *tx) schemaChange(id RequestID, fn func(r *request) (busy bool)) schemaA
 	if len(t.jobs) >= maxJobs || t.inDoubt() || fn(r) {
 		return schemaAnswer{busy: true}
 	}
-	r.Done = r.Job == 0
+	r.Done, r.Voided = r.Job == 0, t.voided
 	r.Sequence = t.NextRequest
 	t.NextRequest++
 	t.requests[id] = r

@@ -23,6 +23,14 @@ type sequence struct {
 // manyHolders is no cache's number.
 const manyHolders = 1<<64 - 1
 
+// withHolder is what stands for two holders, of which each may be 0.
+func withHolder(a, b uint64) uint64 {
+	if a != 0 && b != 0 && a != b {
+		return manyHolders
+	}
+	return max(a, b)
+}
+
 // taken is the answer to an allocate.
 type taken struct {
 	stale bool // there is no such sequence, or no such state
@@ -79,11 +87,7 @@ func (t *tx) allocate(c *allocate) taken {
 	}
 	answer := taken{step: d.Sequence.Increment}
 	if answer.first, answer.n, s.Position = d.Sequence.Take(s.Position, int64(c.count)); answer.n > 0 {
-		if s.holder != 0 && s.holder != c.holder {
-			s.holder = manyHolders
-		} else {
-			s.holder = c.holder
-		}
+		s.holder = withHolder(s.holder, c.holder)
 		t.setSequence(c.state, s)
 	}
 	answer.sequence = s
@@ -98,7 +102,7 @@ func (t *tx) restartSequence(c *restartSequence) schemaAnswer {
 			r.Err = errDefinitionChanged()
 			return false
 		}
-		r.Leased = s.holder != 0 && s.holder != c.Holder
+		t.voided = s.holder
 		s.Position, s.epoch = c.Restart.To, s.epoch+1
 		t.setSequence(c.Restart.State, s)
 		return false
