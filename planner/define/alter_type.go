@@ -22,6 +22,9 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if i >= len(a.base.Columns) {
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE of a column that the statement adds").At(x.Position())
 	}
+	if c.Type != a.base.Columns[i].Type || slices.ContainsFunc(a.refilled, func(v bind.NewValue) bool { return v.Column == i }) {
+		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of column %q twice", c.Name)
+	}
 	if err := a.unsecured(i); err != nil {
 		return err
 	}

@@ -48,3 +48,11 @@ ALTER TABLE own_parent ALTER parent TYPE bigint, ALTER id TYPE bigint;
 INSERT INTO own_parent VALUES (3, 9);
 DELETE FROM own_parent WHERE id = 1;
 DROP TABLE own_parent;
+
+-- A statement changes the type of a column once.
+CREATE TABLE twice (n int UNIQUE);
+INSERT INTO twice VALUES (1);
+ALTER TABLE twice ALTER n TYPE text, ALTER n TYPE numeric;
+ALTER TABLE twice ALTER n TYPE bigint, ALTER n TYPE text USING n + 1;
+SELECT * FROM twice;
+DROP TABLE twice;
