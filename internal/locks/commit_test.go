@@ -38,7 +38,9 @@ func TestHeldBy(t *testing.T) {
 
 func TestInheritedLocks(t *testing.T) {
 	var table Table
-	inherited := func() []*Request { return []*Request{want(1, command.ForKeyShare, 1), spans(2, command.ForUpdate, 0, 5)} }
+	inherited := func() []*Request {
+		return []*Request{want(1, command.ForKeyShare, 1), spans(2, command.ForUpdate, 0, 5)}
+	}
 	table.Begin(2, inherited)
 	table.Begin(1, func() []*Request { return nil }) // of somebody who is late
 	list := ask(&table, want(3, command.ForUpdate, 1), want(4, command.ForUpdate, 4), want(5, command.ForUpdate, 6))
