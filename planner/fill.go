@@ -79,8 +79,8 @@ func (r *running) fillOnce(ctx context.Context) error {
 				tag = "SELECT 0" // also WITH NO DATA: PostgreSQL begins to execute it
 			}
 		}
-		if into.Table.Name = st.Name; st.Persistence == ast.Temporary {
-			into.Table.Name.Schema = "pg_temp"
+		if into.Table.Name = st.Name; filled { // the search path may lead to another table of the name
+			into.Table.Name.Schema = r.s.known().SchemaName(create.Spec.Table.Schema)
 		}
 	case *ast.RefreshView:
 		made, err := r.part(ctx, st)

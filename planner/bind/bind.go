@@ -189,6 +189,8 @@ type Binder struct {
 	conditions  map[*catalog.Condition]expr.Expr
 	expanding   []*catalog.Table
 	relabelling *relabelling // nil as a rule
+	// filled is the table that CREATE TABLE AS has made. Its query does not find it: the name may mean another one there.
+	filled *catalog.Table
 	// owner is the view whose owner reads what is bound now, and readers the views of tables; 0: none.
 	owner    object.OID
 	readers  map[*logical.Table]object.OID

@@ -39,6 +39,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	n := &plan.Insert{Table: t}
 	switch {
 	case s.Fills:
+		b.filled = t
 		err = ins.query(n)
 	case s.Source == nil:
 		ins.targets = nil

@@ -81,7 +81,7 @@ func (b *Binder) Find(n catalog.Name) Target {
 	if seq := b.Config.Catalog.Definition(n); seq != nil && seq.Sequence != nil {
 		return Target{Virtual: plan.SequenceTable(seq), Sequence: seq}
 	}
-	if t := b.Config.Catalog.Names[n]; t != nil {
+	if t := b.Config.Catalog.Names[n]; t != nil && t != b.filled {
 		return Target{Table: t}
 	}
 	return Target{Virtual: b.extensionView(n)}

@@ -111,3 +111,23 @@ CREATE TABLE archived (a, b) AS WITH gone AS (DELETE FROM recent WHERE id < 3 RE
 CREATE TABLE unfilled AS WITH gone AS (DELETE FROM recent RETURNING *) TABLE gone WITH NO DATA;
 SELECT * FROM archived UNION ALL SELECT * FROM recent UNION ALL SELECT * FROM unfilled ORDER BY 1;
 DROP TABLE recent, archived, unfilled;
+-- The new table gets the rows, and the query does not see it, whatever else has its name.
+CREATE TABLE namesake AS SELECT 1 AS a;
+CREATE TEMP TABLE namesake AS SELECT a + 1 AS a FROM namesake;
+SELECT * FROM namesake;
+DROP TABLE public.namesake;
+CREATE MATERIALIZED VIEW namesake AS SELECT 5 AS a;
+SELECT * FROM public.namesake;
+DROP MATERIALIZED VIEW public.namesake;
+SELECT a + 1 AS a INTO namesake FROM namesake;
+SELECT * FROM public.namesake, pg_temp.namesake t;
+DROP TABLE pg_temp.namesake;
+CREATE SCHEMA namesakes;
+SET search_path = namesakes, public;
+CREATE TABLE namesake AS SELECT * FROM namesake;
+RESET search_path;
+SELECT * FROM namesakes.namesake;
+CREATE TABLE pg_am AS SELECT 1 AS a;
+SELECT * FROM public.pg_am;
+DROP TABLE namesake, public.pg_am;
+DROP SCHEMA namesakes CASCADE;
