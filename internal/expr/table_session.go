@@ -71,3 +71,8 @@ func advisoryFunctions() []fun {
 	}
 	return list
 }
+
+// TakesSequence reports whether the first argument of a function names a sequence.
+func TakesSequence(function string) bool {
+	return function == "nextval" || function == "currval" || function == "setval"
+}

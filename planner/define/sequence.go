@@ -2,7 +2,6 @@ package define
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -368,7 +367,7 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 func (b *binder) numberSequences(x expr.Expr) (expr.Expr, error) {
 	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
 		call, ok := x.(*expr.Call)
-		if !ok || !slices.Contains([]string{"nextval", "currval", "setval"}, call.Fn.Name) {
+		if !ok || !expr.TakesSequence(call.Fn.Name) {
 			return x, nil
 		}
 		name, ok := call.Args[0].(*expr.Const)
