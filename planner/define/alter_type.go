@@ -200,8 +200,12 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	switch {
 	case c.Identity && !to.IsInteger():
 		return pgerror.New(pgerror.InvalidParameterValue, "identity column type must be smallint, integer, or bigint")
-	case c.Serial && !to.IsInteger():
-		return pgerror.NotSupported("ALTER COLUMN ... TYPE %s of a serial column", to)
+	case c.Serial && !to.IsInteger(): // only integers are serial: it gets a default that calls nextval
+		next, err := expr.NewFunction("nextval", expr.NewConst(datum.NewInt(int64(c.Sequence)), datum.RegClass))
+		if err != nil {
+			return err
+		}
+		c.Serial, c.Sequence, c.Default = false, 0, &catalog.Default{Expr: expr.Append(nil, next)}
 	case *d == nil:
 		return nil
 	}

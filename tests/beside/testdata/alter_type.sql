@@ -117,3 +117,18 @@ INSERT INTO passes (id) VALUES (2) RETURNING *;
 SELECT * FROM passes ORDER BY id;
 ALTER TABLE passes ADD z int, ALTER z TYPE bigint;
 DROP TABLE passes;
+-- A serial column that gets a type other than an integer goes on drawing from its sequence.
+CREATE TABLE lettered (id serial PRIMARY KEY, n serial);
+INSERT INTO lettered DEFAULT VALUES;
+ALTER TABLE lettered ALTER id TYPE uuid USING md5(id::text)::uuid;
+ALTER TABLE lettered ALTER id TYPE varchar(36) USING id::varchar(36), ALTER n TYPE numeric(5, 1);
+INSERT INTO lettered DEFAULT VALUES RETURNING *;
+SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE adrelid = 'lettered'::regclass ORDER BY adnum;
+SELECT pg_get_serial_sequence('lettered', 'id');
+DROP SEQUENCE lettered_id_seq;
+TRUNCATE lettered RESTART IDENTITY;
+ALTER TABLE lettered ALTER n TYPE int;
+INSERT INTO lettered DEFAULT VALUES RETURNING *;
+ALTER TABLE lettered ADD m serial, ALTER m TYPE text;
+DROP TABLE lettered;
+SELECT to_regclass('lettered_id_seq');
