@@ -162,6 +162,10 @@ func (b *Binder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr
 		if !ok {
 			return e, nil
 		}
+		if column.Index < len(t.Columns) && t.Columns[column.Index].Generated != nil {
+			return nil, pgerror.New(pgerror.InvalidColumnReference, "generated columns are not supported in COPY FROM WHERE conditions").
+				WithDetail("Column %q is a generated column.", column.Name)
+		}
 		if column.Index >= len(row) || row[column.Index] == nil || expr.VolatilityOf(row[column.Index]) == expr.Volatile {
 			return nil, pgerror.NotSupported("column %q, whose value is made for each row, in the WHERE of COPY", column.Name)
 		}

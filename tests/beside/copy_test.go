@@ -51,6 +51,7 @@ func TestCopyErrors(t *testing.T) {
 		{"copied (id, n, p) FROM STDIN (FORMAT csv)", "1,2,3\n2,3,\"-4\"\n"},
 		{"copied (id, n) FROM STDIN (FORMAT csv)", "1,\"2\n\"\n3,\"x\"\n"},
 		{"copied (id, n) FROM STDIN WHERE 1 / (n - 2) > 0", "1\t3\n2\t2\n"},
+		{"copied (id, n) FROM STDIN WHERE h > 0", "1\t3\n"},
 	} {
 		var told []string
 		for _, conn := range conns {
