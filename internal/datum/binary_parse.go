@@ -66,7 +66,10 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 		}
 		return d, err
 	case KindText, KindNull:
-		if t.OID == QuotedChar.OID && len(b) == 1 {
+		if t.OID == QuotedChar.OID && len(b) > 0 {
+			if len(b) > 1 {
+				return Datum{}, errTrailing
+			}
 			return newQuotedChar(b[0]), nil
 		}
 		s := string(b)

@@ -17,6 +17,7 @@ func TestBinaryErrors(t *testing.T) {
 		{Int4, "\x00\x00", "08P01 insufficient data left in message"},
 		{Int4, "\x00\x00\x00\x00\x00", "22P03 incorrect binary data format"},
 		{Bool, "", "08P01 insufficient data left in message"},
+		{QuotedChar, "ab", "22P03 incorrect binary data format"},
 		{UUID, "abc", "08P01 insufficient data left in message"},
 		{Interval, "12345678", "08P01 insufficient data left in message"},
 		{Text, "a\x00b", `22021 invalid byte sequence for encoding "UTF8": 0x00`},
