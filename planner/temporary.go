@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // Temporary tables are tables like others, in a schema that a session makes for itself, and that goes with it.
@@ -38,7 +39,7 @@ func (b *Backend) temporarySchema(pid uint32) string {
 
 func (b *Backend) incarnation() string { return strconv.FormatInt(b.started.UnixMilli(), 36) }
 
-// prepareTemporary makes the session's schema before a statement that makes a table, view or sequence in it is bound.
+// prepareTemporary makes the session's schema before a statement that makes something in it is bound.
 func (s *Session) prepareTemporary(ctx context.Context, tree ast.Statement) error {
 	var name ast.TableName
 	var kept ast.Persistence
@@ -51,6 +52,18 @@ func (s *Session) prepareTemporary(ctx context.Context, tree ast.Statement) erro
 		name, kept = create.Name, create.Persistence
 	case *ast.CreateSequence:
 		name, kept = create.Name, create.Persistence
+	case *ast.CreateEnum:
+		name = create.Name
+	case *ast.CreateDomain:
+		name = create.Name
+	default:
+		return nil
+	}
+	if name.Schema == "" {
+		path, _ := s.value("search_path")
+		if names, _ := settings.SplitNames(path); len(names) > 0 {
+			name.Schema = names[0]
+		}
 	}
 	if kept != ast.Temporary && name.Schema != "pg_temp" || s.catalog().Schema(s.temporary.schema) != nil {
 		return nil
@@ -76,8 +89,13 @@ func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	}
 }
 
-// executeInternal executes a statement of the session's own.
+// executeInternal executes a statement of the session's own, which gets rid of what is temporary.
+// READ ONLY does not forbid that; but a transaction that has begun to read one instant can drop nothing.
 func (s *Session) executeInternal(ctx context.Context, text string) error {
+	if s.tx.readOnly {
+		s.tx.readOnly = false
+		defer s.setReadOnly(true)
+	}
 	tree, err := dialect.Parse(ctx, text)
 	if err != nil {
 		return err
@@ -106,6 +124,9 @@ func onCommit(tree ast.Statement) (table string, does ast.OnCommit) {
 // noteTemporary learns of a temporary table that was made, and what of them is written.
 func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 	if name, does := onCommit(tree); does != ast.PreserveRows {
+		if create, ok := p.Root.(*plan.CreateTable); ok && create.Exists {
+			return
+		}
 		schema := s.known().Schema(s.temporary.schema)
 		if schema == nil {
 			return
@@ -117,7 +138,7 @@ func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 			s.temporary.onCommit[t.OID], s.temporary.dirty[t.OID] = does, does == ast.DropAtCommit
 		}
 	}
-	if p == nil || p.Reads || len(s.temporary.onCommit) == 0 {
+	if p.Reads || len(s.temporary.onCommit) == 0 {
 		return
 	}
 	for _, t := range p.Tables {
@@ -132,37 +153,55 @@ func (s *Session) endTemporary(ctx context.Context) error {
 	if len(s.temporary.dirty) > 0 && s.tx.work != nil {
 		s.fix()
 	}
+	var deletes []string
 	for id := range s.temporary.dirty {
 		delete(s.temporary.dirty, id)
 		t := s.known().TableByOID(id)
-		if t == nil { // it was dropped, or never committed
-			delete(s.temporary.onCommit, id)
+		if t == nil {
 			continue
 		}
-		format := "DELETE FROM %s.%s"
-		if s.temporary.onCommit[id] == ast.DropAtCommit {
-			format = "DROP TABLE %s.%s CASCADE"
-		}
-		if err := s.executeInternal(ctx, fmt.Sprintf(format, s.temporary.schema, expr.QuoteIdent(t.Name))); err != nil {
+		name := s.temporary.schema + "." + expr.QuoteIdent(t.Name)
+		if s.temporary.onCommit[id] == ast.DeleteRows {
+			deletes = append(deletes, fmt.Sprintf("d%d AS (DELETE FROM %s)", id, name))
+		} else if err := s.executeInternal(ctx, "DROP TABLE "+name+" CASCADE"); err != nil {
 			return err
 		}
 	}
-	return nil
+	if deletes == nil {
+		return nil
+	}
+	return s.executeInternal(ctx, "WITH "+strings.Join(deletes, ", ")+" SELECT") // one statement, as they may refer to each other
+}
+
+// forgetDropped forgets the tables that were dropped, or never committed. It is called between transactions: ROLLBACK brings a table back.
+func (s *Session) forgetDropped() {
+	for id := range s.temporary.onCommit {
+		if s.known().TableByOID(id) == nil {
+			delete(s.temporary.onCommit, id)
+		}
+	}
+}
+
+// discardTemporary drops all that is temporary, as a part of the transaction.
+func (s *Session) discardTemporary(ctx context.Context) error {
+	if !s.temporary.made || s.known().Schema(s.temporary.schema) == nil {
+		return nil
+	}
+	return s.dropSchema(ctx, s.temporary.schema)
 }
 
 // dropTimeout bounds how long the end of a session waits for its temporary tables to be dropped.
 const dropTimeout = 5 * time.Second
 
-// dropTemporary drops the temporary tables, if there are any. Where that fails the node does it later.
+// dropTemporary drops the temporary tables of a session that ends. Where that fails the node does it later.
 func (s *Session) dropTemporary() {
-	if !s.temporary.made || s.known().Schema(s.temporary.schema) == nil {
+	if !s.temporary.made {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), dropTimeout)
 	defer cancel()
-	s.temporary = temporary{schema: s.temporary.schema}
 	s.alone = true
-	if err := s.dropSchema(ctx, s.temporary.schema); err != nil {
+	if err := s.discardTemporary(ctx); err != nil {
 		s.logger().Warn("temporary tables could not be dropped", "schema", s.temporary.schema, "reason", err)
 	}
 }

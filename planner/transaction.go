@@ -71,6 +71,7 @@ func (s *Session) enter(kind block) {
 	}
 	s.tx = transaction{block: kind, isolation: s.now.isolation, readOnly: s.now.readOnly, deferrable: s.now.deferrable}
 	s.functions.TransactionTime = s.functions.StatementTime
+	s.forgetDropped()
 }
 
 // join returns the transaction's reads and writes, for a statement that takes part.

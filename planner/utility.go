@@ -74,7 +74,7 @@ func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 	case *ast.Deallocate:
 		tag, err = s.deallocate(st)
 	case *ast.Discard:
-		tag, err = s.discard(st.What)
+		tag, err = s.discard(ctx, st.What)
 	case *ast.Vacuum: // there is nothing to clean up
 		if tag = "ANALYZE"; !st.Analyze {
 			tag, err = "VACUUM", s.refuseTogether("VACUUM")
@@ -178,7 +178,7 @@ func (r *running) show(name string) error {
 }
 
 // discard is DISCARD.
-func (s *Session) discard(what ast.DiscardWhat) (string, error) {
+func (s *Session) discard(ctx context.Context, what ast.DiscardWhat) (string, error) {
 	switch what {
 	case ast.DiscardPlans:
 		for _, st := range s.statements {
@@ -189,8 +189,7 @@ func (s *Session) discard(what ast.DiscardWhat) (string, error) {
 		s.sequences, s.lastSequence = nil, 0
 		return "DISCARD SEQUENCES", nil
 	case ast.DiscardTemp:
-		s.dropTemporary()
-		return "DISCARD TEMP", nil
+		return "DISCARD TEMP", s.discardTemporary(ctx)
 	}
 	if err := s.refuseTogether("DISCARD ALL"); err != nil {
 		return "", err
@@ -208,6 +207,5 @@ func (s *Session) discard(what ast.DiscardWhat) (string, error) {
 		s.listener.Unlisten("")
 	}
 	s.unlockSession()
-	s.dropTemporary()
-	return "DISCARD ALL", nil
+	return "DISCARD ALL", s.discardTemporary(ctx)
 }

@@ -110,6 +110,9 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 	if len(s.Columns) > len(columns) {
 		return nil, pgerror.New(pgerror.SyntaxError, "too many column names were specified")
 	}
+	if t.View != nil && b.readsTemporary(t.View) {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "materialized views must not use temporary tables or views")
+	}
 	b.NeedSchema(t.Schema, privilege.Create)
 	p.Root, err = b.newRelation(ctx, t, columns, s.Options)
 	return p, err

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -190,8 +191,8 @@ func (p *parser) tableTail(c *ast.CreateTable) error {
 		case p.atWord("using"):
 			return p.unsupported(position, "an access method of a table")
 		case p.words("on", "commit"):
-			if c.Persistence != ast.Temporary {
-				return p.unsupported(position, "ON COMMIT")
+			if c.Persistence != ast.Temporary && c.Name.Schema != "pg_temp" {
+				return pgerror.New(pgerror.InvalidTableDefinition, "ON COMMIT can only be used on temporary tables")
 			}
 			switch {
 			case p.word("drop"):

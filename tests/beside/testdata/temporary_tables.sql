@@ -87,3 +87,55 @@ select * from over_brief;
 select * from brief_child;
 insert into lasting values (2) returning *;
 drop table lasting;
+-- IF NOT EXISTS leaves a table that is there as it is, whatever ON COMMIT says.
+create temp table spared as select 1 as a;
+create temp table if not exists spared (a int) on commit drop;
+create temp table if not exists spared on commit drop as select 2 as a;
+create temp table if not exists spared (a int) on commit delete rows;
+insert into spared values (3);
+select * from spared order by a;
+-- Tables that refer to each other are emptied together.
+create temp table emptied (id int primary key, child int) on commit delete rows;
+create table pg_temp.emptied_child (id int primary key references emptied on delete restrict) on commit delete rows;
+alter table emptied add foreign key (child) references emptied_child;
+begin;
+insert into emptied values (1);
+insert into emptied_child values (1);
+update emptied set child = 1;
+commit;
+select (select count(*) from emptied), (select count(*) from emptied_child);
+create table lasting (a int) on commit drop;
+-- DISCARD TEMP is a part of its transaction.
+begin;
+discard temp;
+rollback;
+insert into emptied values (1);
+select * from emptied;
+discard temp;
+select * from spared;
+-- What is READ ONLY gets rid of them, too.
+create temp table brief (a int) on commit delete rows;
+begin read only;
+insert into brief values (1);
+commit;
+select * from brief;
+begin read only;
+discard temp;
+commit;
+select * from brief;
+create temp table brief (a int);
+set default_transaction_read_only = on;
+discard all;
+select * from brief;
+-- The session's schema is there for whatever is made first in it.
+create type pg_temp.passing_mood as enum ('a');
+select 'a'::passing_mood;
+discard temp;
+create domain pg_temp.passing_number as int;
+discard temp;
+set search_path = pg_temp, public;
+create table by_path (a int);
+reset search_path;
+select relpersistence from pg_class where relname = 'by_path';
+create materialized view outlasting as select * from by_path;
+drop table by_path;
