@@ -69,7 +69,7 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 		}
 		schema := snap.Schema(name)
 		if schema == nil || slices.Contains(p.schemas, schema.ID) ||
-			actor.Refuse(&catalog.Need{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}) != nil {
+			name != temporary && actor.Refuse(&catalog.Need{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}) != nil {
 			continue
 		}
 		p.schemas, p.names = append(p.schemas, schema.ID), append(p.names, name)

@@ -38,9 +38,15 @@ func (b *Binder) NeedMember(role object.RoleID) {
 	b.NeedOwner(object.OID(role), catalog.RoleClass)
 }
 
-// NeedSchema notes that who executes the plan must have rights on a schema.
+// NeedSchema notes that who executes the plan must have rights on a schema. A session may use its temporary schema in
+// each role that it takes, and make things there where that has TEMPORARY on the database.
 func (b *Binder) NeedSchema(schema object.OID, rights privilege.Set) {
-	b.NeedOf(catalog.Need{OID: schema, Class: catalog.SchemaClass, Rights: rights})
+	switch own := b.Config.Catalog.Schema(b.Config.Temporary); {
+	case own == nil || own.ID != schema:
+		b.NeedOf(catalog.Need{OID: schema, Class: catalog.SchemaClass, Rights: rights})
+	case rights != privilege.Usage:
+		b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Temporary})
+	}
 }
 
 // NeedCreateSchema notes that who executes the plan must be allowed to make schemas.
