@@ -71,7 +71,7 @@ func (b *binder) newTypeName(d *catalog.Definition) error {
 
 // changedType finds the type that a schema change names.
 func (b *binder) changedType(n ast.TableName) (*catalog.Definition, error) {
-	if n.Schema != "" && b.Config.Catalog.Schema(n.Schema) == nil {
+	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
 		return nil, bind.NoSchema(n.Schema)
 	}
 	d := b.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})

@@ -130,6 +130,8 @@ select * from brief;
 -- The session's schema is there for whatever is made first in it.
 create type pg_temp.passing_mood as enum ('a');
 select 'a'::passing_mood;
+select 'a'::pg_temp.passing_mood;
+drop type pg_temp.passing_mood;
 discard temp;
 create domain pg_temp.passing_number as int;
 discard temp;
