@@ -152,6 +152,24 @@ func TestDefaultsEnd(t *testing.T) {
 	}
 }
 
+// TestDefaultsOfBefore: those of a schema that were stored without its database are of that one.
+func TestDefaultsOfBefore(t *testing.T) {
+	o := startOracle(t)
+	ann, east := o.createRole("ann"), o.define(catalog.Definition{Class: catalog.DatabaseClass, Name: "east"})
+	if err := o.cache.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "yard", Database: east}}); err != nil {
+		t.Fatal(err)
+	}
+	yard, maker := o.cache.Catalog().In(east).Schema("yard"), *o.cache.Catalog().RoleByID(ann)
+	maker.SetDefaults(catalog.TableClass, catalog.Scope{Schema: yard.ID}, privilege.List{{Grantee: privilege.Public, Grantor: ann, Rights: privilege.Select}})
+	if err := o.cache.ChangeRoles(o.ctx(), catalog.RoleChange{Set: []catalog.Role{maker}}); err != nil {
+		t.Fatal(err)
+	}
+	o.group.restart()
+	if r := (&catalog.Snapshot{Roles: o.group.machine.st.roles}).RoleByID(ann); r.DefaultsOf(catalog.TableClass, yard.Scope()) == nil {
+		t.Errorf("they are %+v", r.Defaults)
+	}
+}
+
 // TestSequencesHaveEntries: of their own, with the owner and the default privileges of their table's
 // maker, until the table is gone.
 func TestSequencesHaveEntries(t *testing.T) {

@@ -81,7 +81,7 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
 	old := t.definitions[d.OID]
 	switch {
-	case d.OID != 0 && (old == nil || old.Version != d.Version):
+	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
 		return errDefinitionChanged(), false
 	case d.OID == 0 && len(t.definitions) >= maxDefinitions:
 		return pgerror.New(pgerror.ProgramLimitExceeded, "there are %d sequences and types already, and there can be no more", len(t.definitions)), false
@@ -182,7 +182,7 @@ func (t *tx) goneWith(c *catalog.Drop) map[object.OID]bool {
 // refuseDropped refuses a drop of definitions that were changed, or of what something that stays needs.
 func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 	for _, ref := range c.Definitions {
-		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version {
+		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version || t.hasSettings(d) {
 			return errDefinitionChanged()
 		}
 	}

@@ -43,6 +43,13 @@ func load(space *storage.Space) (state, error) {
 		}
 	}
 	s.groups = catalog.GroupsOf(s.tables)
+	for _, r := range s.roles {
+		for i, d := range r.Defaults {
+			if d.Schema != 0 && d.Database == 0 { // they were once stored without their database
+				r.Defaults[i].Database = s.schemaByID(d.Schema).Scope().Database
+			}
+		}
+	}
 	slices.SortFunc(s.roles, func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) })
 	return s, nil
 }

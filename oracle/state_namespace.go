@@ -54,6 +54,8 @@ func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
 		switch {
 		case taken, next.ID != 0 && (old == nil || old.Version != next.Version || t.leaving(next.ID)):
 			r.Err = errSchemaChanged()
+		case next.Database != 0 && t.definitions[next.Database] == nil:
+			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
 		case next.ID == 0 && len(t.schemas) >= maxSchemas:
 			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "there are %d schemas already, and there can be no more", len(t.schemas))
 		case next.ID == 0:
@@ -115,6 +117,9 @@ func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 // emptied returns the schemas that a drop removes. There must be nothing in them but what goes
 // with them; busy where a table may be on its way in, or out.
 func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error, busy bool) {
+	if t.orphansSchema(d) {
+		return nil, errSchemaChanged(), false
+	}
 	if len(d.Schemas) == 0 {
 		return nil, nil, false
 	}
@@ -146,6 +151,25 @@ func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error,
 		return nil, nil, true
 	}
 	return schemas, err, false
+}
+
+// orphansSchema reports whether a drop takes a database and leaves a schema of it.
+func (t *tx) orphansSchema(d *catalog.Drop) bool {
+	for _, ref := range d.Definitions {
+		if x := t.definitions[ref.OID]; x == nil || x.Class != catalog.DatabaseClass {
+			continue
+		}
+		left := t.standingSchemas()
+		for _, goes := range d.Schemas {
+			delete(left, goes.ID)
+		}
+		for _, s := range left {
+			if s.Database == ref.OID {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (t *tx) removeSchemas(ids []object.OID) {

@@ -75,6 +75,9 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 	if failure == nil {
 		failure = t.defaultsStand(c.Set)
 	}
+	if failure == nil && slices.ContainsFunc(c.Settings, t.lostDatabase) {
+		failure = errDefinitionChanged()
+	}
 	settings := t.settings
 	if failure == nil {
 		settings, failure = c.ApplySettings(t.settings)
@@ -98,6 +101,19 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 		}
 		t.roles, t.settings, t.catalog = next, settings, true
 	}, nil
+}
+
+// Settings know a database by its name. None may stay behind when it gives up the name: they would hold for the next one
+// that has it.
+
+// lostDatabase reports whether the database that a setting is meant for has given up its name.
+func (t *tx) lostDatabase(c catalog.SettingChange) bool {
+	return c.Of != 0 && (t.definitions[c.Of] == nil || t.definitions[c.Of].Name != c.Database)
+}
+
+// hasSettings reports whether a definition is a database with settings.
+func (t *tx) hasSettings(d *catalog.Definition) bool {
+	return d.Class == catalog.DatabaseClass && slices.ContainsFunc(t.settings, func(s catalog.Setting) bool { return s.Database == d.Name })
 }
 
 // defaultsStand refuses default privileges that name a database, a schema or a role that is gone.

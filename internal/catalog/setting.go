@@ -22,6 +22,10 @@ type SettingChange struct {
 	Setting
 	// Remove says that it is removed, without a Name all of that role and database but ShareSetting.
 	Remove bool `json:",omitempty"`
+	// Of is the database that has to have the name still, or it is 40001; 0: any, or none.
+	Of object.OID `json:",omitempty"`
+	// Keep names one more that stays where all are removed.
+	Keep string `json:",omitempty"`
 }
 
 // Bounds of settings.
@@ -34,6 +38,9 @@ const (
 // ShareSetting is the parameter of a role that says how much of the catalog's room it may have, in percent. Only superusers set it.
 const ShareSetting = "ssmr.catalog_share"
 
+// ReplicationSetting is the other parameter that only superusers set.
+const ReplicationSetting = "session_replication_role"
+
 func compareSettings(a, b Setting) int {
 	return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Database, b.Database), cmp.Compare(a.Name, b.Name))
 }
@@ -42,7 +49,7 @@ func compareSettings(a, b Setting) int {
 // database and name.
 func (c *SettingChange) Apply(settings []Setting) ([]Setting, *pgerror.Error) {
 	next := slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
-		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != ShareSetting)
+		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != ShareSetting && s.Name != c.Keep)
 	})
 	if c.Remove {
 		return next, nil

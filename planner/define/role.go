@@ -212,6 +212,9 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 // alterSettings binds what sessions of a role, or of a database, begin with.
 func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	change := catalog.SettingChange{Setting: catalog.Setting{Database: s.Database}}
+	if d := b.Config.Catalog.DatabaseNamed(s.Database); d != nil {
+		change.Of = d.OID
+	}
 	tag := "ALTER ROLE"
 	if s.OfDatabase {
 		tag = "ALTER DATABASE"
@@ -226,7 +229,9 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	var err error
 	switch {
 	case s.Reset != nil && s.Reset.Name == "all":
-		change.Remove = true
+		if change.Remove = true; !b.Config.Catalog.Actor(b.Config.Role).Superuser {
+			change.Keep = catalog.ReplicationSetting
+		}
 	case s.Reset != nil:
 		change.Name, _, err = b.Config.Setting(&ast.Set{Name: s.Reset.Name})
 		change.Remove = true

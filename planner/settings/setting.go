@@ -17,7 +17,7 @@ import (
 const NoRole = "none"
 
 // ReplicationRole is the parameter that turns triggers off.
-const ReplicationRole = "session_replication_role"
+const ReplicationRole = catalog.ReplicationSetting
 
 // kind says how a parameter's values are read.
 type kind uint8
