@@ -154,6 +154,9 @@ func sequenceLastValue(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if c == nil || c.definition == nil || s.LastValue == nil {
 		return datum.Null, nil
 	}
+	if !s.mayRead(c) {
+		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for sequence %s", c.name)
+	}
 	return s.LastValue(c.definition.OID)
 }
 

@@ -54,8 +54,8 @@ func pgIndexes(r *rows) {
 }
 
 // mayRead reports whether the session may know what a sequence has given out.
-func (r *rows) mayRead(c *class) bool {
-	return r.Actor == nil || r.Actor.Rights(r.entryOf(c))&(privilege.Usage|privilege.Select) != 0
+func (s *Source) mayRead(c *class) bool {
+	return s.Actor == nil || s.Actor.Rights(s.entryOf(c))&(privilege.Usage|privilege.Select) != 0
 }
 
 // pgSequences is pg_sequences.
