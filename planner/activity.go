@@ -52,8 +52,8 @@ func (a *activities) open() map[uint32]bool {
 func (a *activities) enter(s *Session) {
 	began := datum.Micros(s.backend.deps.Clock.Now())
 	s.activity = &activity{about: pgcatalog.Activity{
-		PID: int32(s.start.PID), User: s.start.User, Database: s.start.Database, Client: s.start.Remote, TLS: s.start.TLS, Cipher: s.start.Cipher,
-		Began: began, State: "idle", Changed: began,
+		PID: int32(s.start.PID), User: s.start.User, Database: s.start.Database, DatabaseOID: s.database,
+		Client: s.start.Remote, TLS: s.start.TLS, Cipher: s.start.Cipher, Began: began, State: "idle", Changed: began,
 	}}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -36,9 +36,9 @@ func (s *Session) sampleTables(ctx context.Context, v *ast.Vacuum) error {
 func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
 	snap := s.catalog()
 	if v.Tables == nil {
-		own := make(map[object.OID]bool, len(snap.Schemas)) // others are of other databases
+		own := make(map[object.OID]bool, len(snap.Schemas)) // others are of other databases, or sessions
 		for _, schema := range snap.Schemas {
-			own[schema.ID] = true
+			own[schema.ID] = !catalog.OthersTemporary(schema.Name, s.temporary.schema)
 		}
 		for _, t := range snap.Names {
 			if own[t.Schema] && analyzable(t) && s.mayAnalyze(snap, t) {

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/notify"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/internal/spill"
 	"github.com/ssmr/ssmr/internal/turns"
@@ -143,8 +144,8 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	return b, nil
 }
 
-// Open starts a session.
-func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Session, error) {
+// newSession makes a session that nobody is logged in to yet.
+func (b *Backend) newSession(start session.Startup) (*Session, error) {
 	s := &Session{
 		backend: b, start: start, temporary: temporary{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
 		statements: make(map[string]*statement), portals: make(map[string]*portal),
@@ -164,6 +165,31 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 		s.resets[key] = kept
 	}
 	s.resets["session_authorization"] = start.User
+	return s, nil
+}
+
+// openInternal starts a session for the node's own work in a database. It acts as the bootstrap role without a login, so
+// nothing that is set for roles or databases holds for it.
+func (b *Backend) openInternal(database object.OID) (*Session, error) {
+	s, err := b.newSession(session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()})
+	if err != nil {
+		return nil, err
+	}
+	if d := b.deps.Catalog.Catalog().Definitions[database]; d != nil {
+		s.start.Database = d.Name
+	}
+	s.database, s.alone = database, true
+	b.activities.enter(s)
+	s.refresh()
+	return s, nil
+}
+
+// Open starts a session.
+func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Session, error) {
+	s, err := b.newSession(start)
+	if err != nil {
+		return nil, err
+	}
 	if err := s.logIn(ctx); err != nil {
 		return nil, err
 	}

@@ -3,15 +3,16 @@ package planner
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // databaseViews are newest catalogs as databases have them, which sessions share.
@@ -69,13 +70,11 @@ func (s *Session) findDatabase(ctx context.Context) error {
 // makeDatabase makes the database that the client names, for the bootstrap role. Another client may be first.
 func (s *Session) makeDatabase(ctx context.Context) error {
 	b, name := s.backend, s.start.Database
-	client, err := b.Open(ctx, session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()})
+	maker, err := b.openInternal(0)
 	if err != nil {
 		return err
 	}
-	maker := client.(*Session)
 	defer maker.Close()
-	maker.alone = true
 	err = maker.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
 	_ = b.deps.Catalog.Refresh(ctx)
 	if d := b.deps.Catalog.Catalog().DatabaseNamed(name); d != nil {
@@ -86,7 +85,7 @@ func (s *Session) makeDatabase(ctx context.Context) error {
 }
 
 // checkUnused refuses to drop or to rename a database that others are in. FORCE ends their sessions.
-func (s *Session) checkUnused(tree ast.Statement) error {
+func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 	name, force := "", false
 	switch t := tree.(type) {
 	case *ast.DropDatabase:
@@ -96,7 +95,11 @@ func (s *Session) checkUnused(tree ast.Statement) error {
 			name = t.Name.Name
 		}
 	}
-	if name == "" || name == s.start.Database || s.backend.deps.Catalog.Catalog().DatabaseNamed(name) == nil { // what is wrong is told when it is bound
+	if name == "" {
+		return nil
+	}
+	of, refused := s.known().DatabaseNamed(name), func(n catalog.Need) bool { return s.actor().Refuse(&n) != nil }
+	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.Needs, refused) { // nobody's session ends for a statement that is refused
 		return nil
 	}
 	list, err := s.listActivity()
@@ -105,7 +108,7 @@ func (s *Session) checkUnused(tree ast.Statement) error {
 	}
 	others := 0
 	for _, a := range list {
-		if a.Database != name {
+		if a.DatabaseOID != of.OID {
 			continue
 		}
 		if others++; force {

@@ -68,7 +68,7 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 			name = temporary
 		}
 		schema := snap.Schema(name)
-		if schema == nil || slices.Contains(p.schemas, schema.ID) ||
+		if schema == nil || slices.Contains(p.schemas, schema.ID) || catalog.OthersTemporary(name, temporary) ||
 			name != temporary && actor.Refuse(&catalog.Need{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}) != nil {
 			continue
 		}

@@ -64,9 +64,6 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 	if _, locks := st.tree.(*ast.LockTable); locks && s.tx.block == untilSync {
 		return nil, errOnlyInTransaction("LOCK TABLE")
 	}
-	if err := s.checkUnused(st.tree); err != nil {
-		return nil, err
-	}
 	if err := s.prepareTemporary(ctx, st.tree); err != nil {
 		return nil, err
 	}
@@ -118,6 +115,11 @@ func changesWhole(tree ast.Statement) bool {
 }
 
 func (s *Session) bindTo(ctx context.Context, st *statement, snap *catalog.Snapshot) (*plan.Plan, error) {
+	for _, t := range st.declared {
+		if t.OfUser() && !t.IsCIText() && snap.Type(t) == nil {
+			return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", t.OID)
+		}
+	}
 	s.growth.Release()
 	return define.Statement(ctx, st.tree, bind.Config{
 		Catalog: snap, Policies: s.backend.deps.Policies, Params: st.declared,

@@ -100,6 +100,8 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():
 			args[i] = s.start.Database
+		case function == "has_database_privilege" && object.OID(oid) == catalog.Database:
+			args[i] = s.backend.firstDatabase()
 		case function == "has_database_privilege" && snap.Definitions[object.OID(oid)] != nil:
 			args[i] = snap.Definitions[object.OID(oid)].Name
 		case function == "pg_has_role":

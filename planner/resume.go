@@ -5,7 +5,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -63,18 +62,11 @@ func (u *UnfinishedBuilds) Resume(ctx context.Context) {
 
 // finishBuild builds an index or a foreign key of a table, in a session of its own.
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
-	snap := b.deps.Catalog.Catalog()
-	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.cfg.Database}
-	if schema := snap.SchemaByID(t.Schema); schema != nil && snap.Definitions[schema.Database] != nil {
-		start.Database = snap.Definitions[schema.Database].Name
-	}
-	client, err := b.Open(ctx, start)
+	s, err := b.openInternal(b.deps.Catalog.Catalog().In(0).DatabaseOf(t.Schema))
 	if err != nil {
 		return err
 	}
-	s := client.(*Session)
 	defer s.Close()
-	s.alone = true
 	return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
 		Spec: catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, None: true, Validate: []object.OID{id}}})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -122,8 +123,11 @@ func (s *Session) setSequence(name string, value int64, taken bool) (int64, erro
 	return value, err
 }
 
-// mayUse refuses who has none of some rights on a sequence.
+// mayUse refuses who has none of some rights on a sequence, and other sessions than its own.
 func (s *Session) mayUse(seq *catalog.Definition, any privilege.Set) error {
+	if catalog.OthersTemporary(s.known().SchemaName(seq.Schema), s.temporary.schema) {
+		return bind.OthersTemporary()
+	}
 	need := catalog.Need{OID: seq.OID, Class: catalog.SequenceClass, Rights: any, Any: true}
 	if s.actor().Refuse(&need) == nil {
 		return nil

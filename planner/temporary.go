@@ -13,7 +13,6 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -270,16 +269,10 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 		if pid, err := strconv.ParseUint(number, 10, 32); !found || err != nil || !own(uint32(pid)) || since == b.incarnation() && open[uint32(pid)] {
 			continue
 		}
-		start := session.Startup{User: catalog.Bootstrap().Name, Database: b.cfg.Database}
-		if d := b.deps.Catalog.Catalog().Definitions[schema.Database]; d != nil {
-			start.Database = d.Name
-		}
-		client, err := b.Open(ctx, start)
+		s, err := b.openInternal(schema.Database)
 		if err != nil {
 			return err
 		}
-		s := client.(*Session)
-		s.alone = true
 		err = s.dropSchema(ctx, schema.Name)
 		s.Close()
 		if err != nil {

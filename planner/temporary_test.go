@@ -78,3 +78,17 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 		}
 	}
 }
+
+// TestTemporaryTablesGoWithoutALogin holds that the node's own work does not need a bootstrap role that may log in.
+func TestTemporaryTablesGoWithoutALogin(t *testing.T) {
+	w := memory.New(1)
+	b := newBackend(t, w, Config{})
+	lost := connect(t, b, nil)
+	if err := lost.query(t.Context(), "CREATE TEMP TABLE mine (); ALTER ROLE postgres NOLOGIN"); err != nil {
+		t.Fatal(err)
+	}
+	b.activities.close(lost.s.(*Session))
+	if err := b.DropTemporary(t.Context(), func(uint32) bool { return true }); err != nil || len(w.Catalog().Tables) != 0 {
+		t.Errorf("%v, %d tables are left", err, len(w.Catalog().Tables))
+	}
+}

@@ -37,6 +37,15 @@ func (s *Snapshot) Databases() (list []*Definition) {
 // DatabaseOID is the number of the database whose schemas these are.
 func (s *Snapshot) DatabaseOID() object.OID { return cmp.Or(s.Database, Database) }
 
+// DatabaseOf is the database that a schema is of, as Schema.Database has it. What is in no schema, or in one of the
+// system, is of this one.
+func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
+	if found := cmp.Or(s.whole, s).SchemaByID(schema); found != nil && s.SchemaByID(schema) == nil {
+		return found.Database
+	}
+	return s.Database
+}
+
 // In is the catalog as a database has it: with its schemas, and the system's. 0 is the first one.
 func (s *Snapshot) In(database object.OID) *Snapshot {
 	if s.whole != nil {
@@ -45,7 +54,7 @@ func (s *Snapshot) In(database object.OID) *Snapshot {
 	others := func(c Schema) bool {
 		return c.Database != database && (c.Database != 0 || c.ID == PublicSchema || c.ID >= FirstOID)
 	}
-	if !slices.ContainsFunc(s.Schemas, others) {
+	if database == 0 && !slices.ContainsFunc(s.Schemas, others) {
 		return s
 	}
 	in := *s

@@ -106,12 +106,16 @@ func (c Class) Number(n object.OID) object.OID {
 	return n
 }
 
-// Type is the definition of a type that a user has made, or an extension, also for arrays of it; nil if there is none.
+// Type is the definition of a type that a user has made, or an extension, also for arrays of it; nil if the database
+// has none.
 func (s *Snapshot) Type(t datum.Type) *Definition {
 	if t.IsCIText() {
 		return s.citext()
 	}
-	return s.Definitions[TypeNumber(t)]
+	if d := s.Definitions[TypeNumber(t)]; d != nil && (s.whole == nil || s.SchemaByID(d.Schema) != nil) {
+		return d
+	}
+	return nil
 }
 
 // TypeNumber is the number of the definition of a type that a user has made, also for arrays of it; 0 for

@@ -128,8 +128,16 @@ func (s *Snapshot) SchemaByID(id object.OID) *Schema {
 // TemporaryPrefix begins the names of the schemas that sessions have for their temporary tables.
 const TemporaryPrefix = "pg_temp_"
 
+// OthersTemporary reports whether a name is that of a temporary schema, and not of the session's own.
+func OthersTemporary(name, own string) bool {
+	return name != own && strings.HasPrefix(name, TemporaryPrefix)
+}
+
 // Temporary reports whether a table is a session's own.
-func (s *Snapshot) Temporary(t *Table) bool {
-	schema := s.SchemaByID(t.Schema)
+func (s *Snapshot) Temporary(t *Table) bool { return s.TemporarySchema(t.Schema) }
+
+// TemporarySchema reports whether a schema is a session's own.
+func (s *Snapshot) TemporarySchema(id object.OID) bool {
+	schema := s.SchemaByID(id)
 	return schema != nil && strings.HasPrefix(schema.Name, TemporaryPrefix)
 }

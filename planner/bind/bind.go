@@ -219,6 +219,8 @@ type Binder struct {
 	// optimizer plans the queries when all types are known. Its programs are those of the
 	// plan, which are encoded last.
 	optimizer optimize.Planner
+	// Drops says that the statement drops the tables that it names: they may be what another session has left.
+	Drops bool
 }
 
 // planned is a query and the place of the stage that answers it.

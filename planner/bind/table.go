@@ -61,6 +61,9 @@ func (b *Binder) lookupIn(n ast.TableName) (Target, error) {
 		return Target{}, noRelation(n)
 	}
 	if t := b.Find(catalog.Name{Schema: schema.ID, Name: n.Name}); t != (Target{}) {
+		if catalog.OthersTemporary(schema.Name, b.Config.Temporary) && !b.Drops {
+			return Target{}, OthersTemporary()
+		}
 		b.NeedSchema(schema.ID, privilege.Usage)
 		b.schemas = append(b.schemas, catalog.SchemaRef{ID: schema.ID, Version: schema.Version})
 		return t, nil
@@ -85,6 +88,11 @@ func (b *Binder) Find(n catalog.Name) Target {
 		return Target{Table: t}
 	}
 	return Target{Virtual: b.extensionView(n)}
+}
+
+// OthersTemporary refuses a table or a sequence that is another session's own.
+func OthersTemporary() *pgerror.Error {
+	return pgerror.New(pgerror.FeatureNotSupported, "cannot access temporary tables of other sessions")
 }
 
 func noRelation(n ast.TableName) *pgerror.Error {

@@ -229,7 +229,7 @@ func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
 	if !t.OfUser() {
 		return nil, false
 	}
-	if d = c.Catalog.Definitions[catalog.TypeNumber(t)]; d == nil || d.Domain == nil {
+	if d = c.Catalog.Type(t); d == nil || d.Domain == nil {
 		return nil, false
 	}
 	_, array = t.Elem()

@@ -393,17 +393,12 @@ func (a *alterer) setTriggers(x *ast.SetTriggers) error {
 }
 
 func (a *alterer) setSchema(x *ast.SetSchema) error {
-	schema := a.binder.Config.Catalog.Schema(x.Schema.Name)
+	schema, err := a.binder.newSchemaOf("table", a.table.FullName(), x.Schema.Name)
 	switch {
-	case a.binder.Config.Catalog.Temporary(a.table), x.Schema.Name == "pg_temp", strings.HasPrefix(x.Schema.Name, catalog.TemporaryPrefix):
-		return pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
-	case schema == nil:
-		return bind.NoSchema(x.Schema.Name)
+	case err != nil:
+		return err
 	case schema.ID == a.table.Schema:
 		return nil
-	case systemSchema(schema.ID):
-		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to move table %q to schema %q", a.table.Name, schema.Name).
-			WithDetail("System catalog modifications are currently disallowed.")
 	case a.binder.relationExists(catalog.Name{Schema: schema.ID, Name: a.table.Name}):
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}

@@ -102,6 +102,8 @@ func (b *binder) newName(n ast.TableName) (object.OID, error) {
 	case n.Schema == "" && id == 0:
 		return 0, pgerror.New(pgerror.InvalidSchemaName, "no schema has been selected to create in").At(n.Position())
 	case n.Schema == "":
+	case catalog.OthersTemporary(n.Schema, b.Config.Temporary):
+		return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions").At(n.Position())
 	case found == nil:
 		return 0, bind.NoSchema(n.Schema).At(n.Position())
 	default:

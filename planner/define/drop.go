@@ -15,6 +15,7 @@ import (
 // dropTable binds DROP TABLE and DROP VIEW.
 func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
 	d, kind := drop{binder: b}, s.Kind.String()
+	b.Drops = true
 	for _, n := range s.Names {
 		if err := b.Interrupted(); err != nil {
 			return nil, err

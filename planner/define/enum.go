@@ -106,9 +106,9 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 		next.Name = s.Rename.Name
 		err = b.newTypeName(&next)
 	case s.Schema != nil:
-		schema := b.Config.Catalog.Schema(s.Schema.Name)
-		if schema == nil {
-			return nil, bind.NoSchema(s.Schema.Name)
+		var schema *catalog.Schema
+		if schema, err = b.newSchemaOf("type", old.FullName(), s.Schema.Name); err != nil {
+			return nil, err
 		}
 		next.Schema = schema.ID
 		b.NeedSchema(schema.ID, privilege.Create)

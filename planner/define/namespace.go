@@ -28,6 +28,21 @@ func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
 	return s, nil
 }
 
+// newSchemaOf finds the schema that SET SCHEMA moves something to. Those of the system are refused: all databases share them.
+func (b *binder) newSchemaOf(kind string, what catalog.Name, to string) (*catalog.Schema, error) {
+	switch schema := b.Config.Catalog.Schema(to); {
+	case to == "pg_temp", strings.HasPrefix(to, catalog.TemporaryPrefix), b.Config.Catalog.TemporarySchema(what.Schema):
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
+	case schema == nil:
+		return nil, bind.NoSchema(to)
+	case systemSchema(schema.ID):
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to move %s %q to schema %q", kind, what.Name, to).
+			WithDetail("System catalog modifications are currently disallowed.")
+	default:
+		return schema, nil
+	}
+}
+
 // newSchemaName refuses names that are PostgreSQL's.
 func newSchemaName(name string) error {
 	if strings.HasPrefix(name, "pg_") {

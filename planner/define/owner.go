@@ -2,6 +2,7 @@ package define
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -99,29 +100,46 @@ func (b *binder) roleNeeded(r *catalog.Role) error {
 	if self := b.Config.Catalog.Actor(b.Config.Role); r.ID == catalog.BootstrapRole || !self.Superuser && !self.CreateRole {
 		return nil // it is refused in any case
 	}
+	snap := b.Config.Catalog
 	var lines []string
-	for _, e := range b.entries() {
-		if e.Grants(r.ID) && e.Owner != r.ID {
-			lines = append(lines, "privileges for "+b.described(e))
-		}
-		if e.Owner == r.ID {
-			lines = append(lines, "owner of "+b.described(e))
+	elsewhere := make(map[object.OID]int) // other databases tell how much it is, and not what
+	add := func(database object.OID, line string) {
+		if database == snap.Database {
+			lines = append(lines, line)
+		} else {
+			elsewhere[database]++
 		}
 	}
-	for i := range b.Config.Catalog.Roles {
-		of := &b.Config.Catalog.Roles[i]
+	for _, e := range b.entries() {
+		switch {
+		case e.Owner == r.ID:
+			add(snap.DatabaseOf(snap.SchemaOf(e)), "owner of "+b.described(e))
+		case e.Grants(r.ID):
+			add(snap.DatabaseOf(snap.SchemaOf(e)), "privileges for "+b.described(e))
+		}
+	}
+	for i := range snap.Roles {
+		of := &snap.Roles[i]
 		for j := range of.Defaults {
 			switch d := &of.Defaults[j]; {
 			case of.ID == r.ID:
-				lines = append(lines, "owner of "+b.describedDefaults(of, d))
+				add(d.Database, "owner of "+b.describedDefaults(of, d))
 			case d.ACL.Mentions(r.ID):
-				lines = append(lines, "privileges for "+b.describedDefaults(of, d))
+				add(d.Database, "privileges for "+b.describedDefaults(of, d))
 			}
 		}
 	}
 	b.eachPolicyOf(r.ID, func(t *catalog.Table, p *catalog.RowPolicy) {
-		lines = append(lines, "target of policy "+p.Name+" on table "+b.Shown(t))
+		add(snap.DatabaseOf(t.Schema), "target of policy "+p.Name+" on table "+b.Shown(t))
 	})
+	for _, database := range slices.Sorted(maps.Keys(elsewhere)) {
+		what := "objects"
+		if elsewhere[database] == 1 {
+			what = "object"
+		}
+		in := b.described(&catalog.Entry{OID: database, Class: catalog.DatabaseClass})
+		lines = append(lines, fmt.Sprintf("%d %s in %s", elsewhere[database], what, in))
+	}
 	if len(lines) == 0 {
 		return nil
 	}

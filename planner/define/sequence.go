@@ -78,9 +78,9 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", next.Name)
 		}
 	case s.Schema != nil:
-		schema := b.SchemaNamed(s.Schema.Name)
-		if schema == nil {
-			return nil, bind.NoSchema(s.Schema.Name)
+		schema, err := b.newSchemaOf("sequence", old.FullName(), s.Schema.Name)
+		if err != nil {
+			return nil, err
 		}
 		if old.Sequence.Owner.Table != 0 {
 			return nil, b.ownedSequence("cannot move an owned sequence into another schema", old)

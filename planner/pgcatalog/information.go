@@ -48,11 +48,12 @@ func (s *Source) entryOf(c *class) *catalog.Entry {
 	return s.Entry(c.table.OID, catalog.TableClass)
 }
 
-// known are the classes of some kinds that the session's role may know of.
+// known are the classes of some kinds that the session's role may know of: no temporary ones of other sessions.
 func (r *rows) known(kinds ...byte) (list []*class) {
+	own := r.temporary()
 	for _, c := range r.classesOf("") {
 		for _, k := range kinds {
-			if c.kind == k && (r.rightsOn(c) != 0 || len(r.entryOf(c).Columns) > 0) {
+			if c.kind == k && (r.rightsOn(c) != 0 || len(r.entryOf(c).Columns) > 0) && (c.schema == own || !r.TemporarySchema(c.schema)) {
 				list = append(list, c)
 			}
 		}

@@ -255,7 +255,7 @@ func (s *Source) find(parts []string) *class {
 // temporary is the schema of the session's temporary tables; 0 if there is none.
 func (s *Source) temporary() object.OID {
 	for _, id := range s.Path {
-		if strings.HasPrefix(s.SchemaName(id), catalog.TemporaryPrefix) {
+		if s.TemporarySchema(id) {
 			return id
 		}
 	}
@@ -265,7 +265,7 @@ func (s *Source) temporary() object.OID {
 // isOtherTemporary is pg_is_other_temp_schema.
 func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	id := object.OID(oidOf(a[0]))
-	return datum.NewBool(id != s.temporary() && strings.HasPrefix(s.SchemaName(id), catalog.TemporaryPrefix)), nil
+	return datum.NewBool(id != s.temporary() && s.TemporarySchema(id)), nil
 }
 
 // OfSystem reports whether a text names a relation of the system, and whether that has passwords: the others

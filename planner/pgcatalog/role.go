@@ -161,14 +161,14 @@ func pgDbRoleSetting(r *rows) {
 	for _, set := range r.Snapshot.Settings {
 		o := owner{set.Role, set.Database}
 		other := r.DatabaseNamed(o.database)
-		if seen[o] || o.database != "" && o.database != r.Database && other == nil {
+		if seen[o] || o.database != "" && o.database != r.Database && o.database != r.FirstDatabase && other == nil {
 			continue
 		}
 		seen[o] = true
 		if other != nil {
 			r.set("setdatabase", integer(other.OID))
 		} else if o.database != "" {
-			r.set("setdatabase", integer(r.DatabaseOID()))
+			r.set("setdatabase", integer(catalog.Database))
 		}
 		r.set("setrole", integer(o.role))
 		r.set("setconfig", r.settingsOf(o.role, o.database))

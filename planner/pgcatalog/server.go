@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -222,9 +223,10 @@ func pgSettings(r *rows) {
 type Activity struct {
 	PID         int32
 	User        string
-	Database    string
-	Client      string // its address
-	TLS, Cipher string // empty: it is not encrypted
+	Database    string     // as the client has named it
+	DatabaseOID object.OID // 0: the first one
+	Client      string     // its address
+	TLS, Cipher string     // empty: it is not encrypted
 	Application string
 	Began       int64
 	// State is "active", "idle", "idle in transaction" or "idle in transaction (aborted)".
@@ -258,11 +260,7 @@ type Copying struct {
 // ofSession sets the columns that say which session a row is about.
 func (r *rows) ofSession(s *Activity) {
 	r.set("pid", integer(s.PID))
-	if d := r.DatabaseNamed(s.Database); d != nil {
-		r.set("datid", integer(d.OID))
-	} else {
-		r.set("datid", integer(catalog.Database))
-	}
+	r.set("datid", integer(cmp.Or(s.DatabaseOID, catalog.Database)))
 	r.set("datname", text(s.Database))
 }
 

@@ -35,12 +35,11 @@ func (s *Source) ShownQuery(st *usage.Statement) (id, query datum.Datum) {
 
 // DatabaseNames are the names of all databases, by their numbers.
 func (s *Source) DatabaseNames() map[object.OID]string {
-	names := map[object.OID]string{s.DatabaseOID(): s.Session.Database}
-	for _, d := range s.Databases() {
-		if d.OID != s.DatabaseOID() {
-			names[d.OID] = d.Name
-		}
-	}
+	names := make(map[object.OID]string)
+	s.eachDatabase(func(id object.OID, name string) bool {
+		names[id] = name
+		return true
+	})
 	return names
 }
 
