@@ -241,15 +241,15 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	}
 	p, err := d.plan("DROP OWNED", s.Cascade)
 	if err == nil {
-		altered := &p.Root.(*plan.Drop).Altered
-		*altered = append(*altered, d.freePolicies(roles)...)
+		root := p.Root.(*plan.Drop)
+		root.Altered = d.freePolicies(roles, root.Reduced)
 	}
 	return p, err
 }
 
 // freePolicies takes roles out of the policies of the database's tables that stay. A policy that is for nobody else
-// goes.
-func (d *drop) freePolicies(roles []object.RoleID) (changes []catalog.Change) {
+// goes. A table that is among the reduced ones changes once, with that.
+func (d *drop) freePolicies(roles []object.RoleID, reduced []*plan.AlterTable) (changes []catalog.Change) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
 	for _, t := range d.Config.Catalog.Tables {
 		if !slices.ContainsFunc(roles, t.Security.Mentions) || d.Config.Catalog.SchemaByID(t.Schema) == nil ||
@@ -257,13 +257,17 @@ func (d *drop) freePolicies(roles []object.RoleID) (changes []catalog.Change) {
 			continue
 		}
 		next := clone(t)
+		if at := slices.IndexFunc(reduced, func(a *plan.AlterTable) bool { return a.Spec.Base.ID == t.ID && !a.None }); at >= 0 {
+			next = reduced[at].Spec.Table
+		} else {
+			d.Use(t)
+			changes = append(changes, catalog.Change{Base: refOf(t), Table: next})
+		}
 		for i := range next.Security.Policies {
 			p := &next.Security.Policies[i]
 			p.Roles = slices.DeleteFunc(slices.Clone(p.Roles), ours)
 		}
 		next.Security.Policies = slices.DeleteFunc(next.Security.Policies, func(p catalog.RowPolicy) bool { return len(p.Roles) == 0 })
-		d.Use(t)
-		changes = append(changes, catalog.Change{Base: refOf(t), Table: next})
 	}
 	slices.SortFunc(changes, func(a, b catalog.Change) int { return cmp.Compare(a.Base.ID, b.Base.ID) })
 	return changes
