@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/define"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -102,24 +103,31 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.Needs, refused) { // nobody's session ends for a statement that is refused
 		return nil
 	}
-	list, err := s.listActivity()
-	if err != nil {
+	others, err := s.sessionsIn(of.OID)
+	if force {
+		for i := 0; i < len(others) && err == nil; i++ {
+			_, err = s.signal(others[i].PID, true, 0)
+		}
 		return err
 	}
-	others := 0
-	for _, a := range list {
-		if a.DatabaseOID != of.OID {
-			continue
-		}
-		if others++; force {
-			if _, err := s.signal(a.PID, true, 0); err != nil {
-				return err
-			}
+	const look = 20 * time.Millisecond
+	for left := leaveTimeout; left > 0 && len(others) > 0 && err == nil; left -= look {
+		if err = s.sleep(look.Seconds()); err == nil {
+			others, err = s.sessionsIn(of.OID)
 		}
 	}
-	if others > 0 && !force {
+	if err == nil && len(others) > 0 {
 		return pgerror.New(pgerror.ObjectInUse, "database \"%s\" is being accessed by other users", name).
-			WithDetail("There are %d other sessions using the database.", others)
+			WithDetail("There are %d other sessions using the database.", len(others))
 	}
-	return nil
+	return err
+}
+
+// leaveTimeout is how long the sessions of a database are waited for: their clients may just have left.
+const leaveTimeout = 2 * time.Second
+
+// sessionsIn are those of all nodes that are in a database.
+func (s *Session) sessionsIn(database object.OID) ([]pgcatalog.Activity, error) {
+	list, err := s.listActivity()
+	return slices.DeleteFunc(list, func(a pgcatalog.Activity) bool { return a.DatabaseOID != database }), err
 }

@@ -122,6 +122,14 @@ func TestDatabasesHideFromEachOther(t *testing.T) {
 		v.expect("DROP DATABASE used WITH (FORCE)", "")
 		ofFirst.expect("SELECT 1", "1")
 	})
+	t.Run("who has just left", func(t *testing.T) {
+		for range 10 {
+			v, gone := first(t, "brief"), enter(t, at, "postgres", "brief")
+			gone.expect("CREATE TEMP TABLE t ()", "")
+			gone.Close(t.Context())
+			v.expect("DROP DATABASE brief", "")
+		}
+	})
 	t.Run("settings go with their database", func(t *testing.T) {
 		v, other := first(t, "renamed", "dropped", "moved"), first(t)
 		const set = " SET search_path = planted"
