@@ -2,9 +2,11 @@ package planner
 
 import (
 	"context"
+	"runtime/debug"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -62,11 +64,24 @@ func (u *UnfinishedBuilds) Resume(ctx context.Context) {
 
 // finishBuild builds an index or a foreign key of a table, in a session of its own.
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
-	s, err := b.openInternal(b.deps.Catalog.Catalog().In(0).DatabaseOf(t.Schema))
+	return b.inOwnSession(b.deps.Catalog.Catalog().In(0).DatabaseOf(t.Schema), func(s *Session) error {
+		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
+			Spec: catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, None: true, Validate: []object.OID{id}}})
+	})
+}
+
+// inOwnSession does the node's own work in a database, in a session that has no client. A panic ends that work, and not the node.
+func (b *Backend) inOwnSession(database object.OID, work func(*Session) error) (err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			b.cfg.Logger.Error("work in the background panicked", "panic", cause, "stack", string(debug.Stack()))
+			err = pgerror.Logged()
+		}
+	}()
+	s, err := b.openInternal(database)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
-		Spec: catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}}, None: true, Validate: []object.OID{id}}})
+	return work(s)
 }

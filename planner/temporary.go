@@ -269,13 +269,7 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 		if pid, err := strconv.ParseUint(number, 10, 32); !found || err != nil || !own(uint32(pid)) || since == b.incarnation() && open[uint32(pid)] {
 			continue
 		}
-		s, err := b.openInternal(schema.Database)
-		if err != nil {
-			return err
-		}
-		err = s.dropSchema(ctx, schema.Name)
-		s.Close()
-		if err != nil {
+		if err := b.inOwnSession(schema.Database, func(s *Session) error { return s.dropSchema(ctx, schema.Name) }); err != nil {
 			return err
 		}
 	}
