@@ -165,6 +165,18 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 		"truncate": func(o *oracleUnderTest, table *catalog.Table) error {
 			return o.cache.TruncateTables(o.ctx(), catalog.Truncate{Tables: []catalog.TableRef{{ID: table.ID, Version: table.Version}}, RestartIdentity: true})
 		},
+		"lost answer": func(o *oracleUnderTest, table *catalog.Table) error {
+			d := o.newDraft(1)
+			err := d.ChangeDefinitions(o.ctx(), restart(o, table.Columns[0].Sequence))
+			if err == nil {
+				_, err = d.Prepare(o.ctx(), false)
+			}
+			if err == nil {
+				_, err = o.cache.conclude(o.ctx(), &concludeDraft{Draft: d.id, Commit: true})
+				d.Commit(o.ctx())
+			}
+			return err
+		},
 		"draft alone":     inDraft(true),
 		"draft with rows": inDraft(false),
 	} {
@@ -195,5 +207,27 @@ func TestSequenceBeginsAnewEverywhere(t *testing.T) {
 				t.Errorf("the first value is %d, %v", v.First, err)
 			}
 		})
+	}
+}
+
+// When DROP SEQUENCE has returned, a node that has not heard of it gives out none of its values: another sequence may have the name.
+func TestDroppedSequenceEndsEverywhere(t *testing.T) {
+	o := startOracle(t)
+	id := o.createSequence("s")
+	other, err := NewCache(CacheConfig{}, o.client)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	if _, err := other.AllocateSequence(o.ctx(), id, 1); err != nil {
+		t.Fatal(err)
+	}
+	old := other.Catalog()
+	if err := o.cache.Drop(o.ctx(), catalog.Drop{Definitions: []catalog.DefinitionRef{{OID: id, Version: old.Definitions[id].Version}}}); err != nil {
+		t.Fatal(err)
+	}
+	other.snapshot.Store(old)
+	if v, err := other.AllocateSequence(o.ctx(), id, 1); err == nil {
+		t.Errorf("it gives %d", v.First)
 	}
 }

@@ -205,7 +205,7 @@ type tx struct {
 	finished []*finishedMove
 	changed  bool // something that drivers or waiters look at has changed
 	catalog  bool // the catalog has changed
-	// voided is the holder of the blocks of sequences that the command has set or restarted; see sequence.holder.
+	// voided is the holder of the blocks of sequences that the command has set, restarted or dropped; see sequence.holder.
 	voided uint64
 
 	// One command may ask thousands of times for these, which are made when it first does.

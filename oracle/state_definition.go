@@ -151,6 +151,9 @@ func (t *tx) removeDefinition(id object.OID) {
 	t.delete(definitionKey(id))
 	t.described(id, 0)
 	if d.Sequence != nil {
+		if d.Sequence.Owner.Table == 0 { // another one may get its name. Who writes a table hears that it has changed.
+			t.voided = withHolder(t.voided, t.sequences[d.Sequence.State].holder)
+		}
 		t.removeSequence(d.Sequence.State)
 	}
 	if d.Class == catalog.DatabaseClass {
@@ -231,7 +234,7 @@ func (t *tx) domainsLag(set []catalog.Definition) bool {
 	return false
 }
 
-// typesStand refuses a table whose columns are of a type that is gone, and new ones with other conditions than their domain has
+// typesStand refuses a table whose columns are of a type, or draw from a sequence, that is gone, and new ones with other conditions than their domain has
 // by now. base is what the table was; nil: it is new.
 func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 	for i := range table.Columns {
@@ -239,7 +242,14 @@ func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 		if id := catalog.TypeNumber(c.Type); id != 0 && !c.Dropped && t.definitions[id] == nil {
 			return errDefinitionChanged()
 		}
-		if c.Domain == nil || c.Dropped || base != nil && i < len(base.Columns) && base.Columns[i].Domain != nil {
+		was := &catalog.Column{}
+		if base != nil && i < len(base.Columns) {
+			was = &base.Columns[i]
+		}
+		if c.Serial && c.Sequence != 0 && c.Sequence != was.Sequence && t.definitions[c.Sequence] == nil {
+			return errDefinitionChanged()
+		}
+		if c.Domain == nil || c.Dropped || domainOf(was) == domainOf(c) {
 			continue
 		}
 		if chain := catalog.ChainOf(c.Domain.OID, t.definitions); chain == nil || !catalog.SameConditions(chain.Checks(), c.Domain.Checks) {
@@ -247,4 +257,12 @@ func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 		}
 	}
 	return nil
+}
+
+// domainOf is the number of a column's domain; 0: it has none.
+func domainOf(c *catalog.Column) object.OID {
+	if c.Domain == nil {
+		return 0
+	}
+	return c.Domain.OID
 }

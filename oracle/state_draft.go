@@ -286,6 +286,9 @@ func (t *tx) prepare(c *prepareDraft) schemaAnswer {
 func (t *tx) conclude(c *concludeDraft) {
 	known := t.drafts[c.Draft]
 	if known == nil {
+		if c.Commit { // it is published already, and what that has made void is not known any more
+			t.voided = manyHolders
+		}
 		return
 	}
 	t.unclaim(known)

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -343,7 +344,7 @@ func (t *tx) rekey(c *alterTable) schemaAnswer {
 		case next.FullName() != base.FullName():
 			err = pgerror.NotSupported("renaming a table whose primary key changes")
 		default:
-			if err = t.typesStand(&next, base); err == nil {
+			if err = cmp.Or(t.typesStand(&next, base), t.columnsUnread(base, &next)); err == nil {
 				err, busy = t.relatable(&next)
 			}
 		}

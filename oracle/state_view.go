@@ -26,22 +26,35 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	return nil, false
 }
 
-// viewless refuses to drop tables that a view reads which stays.
+// viewless refuses to drop tables that a view or a policy reads which stays.
 func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
 	}
 	dropped, read := tableSet(drop), make(map[object.OID]bool)
+	note := func(names []catalog.NamedTable) {
+		for _, n := range names {
+			read[n.Table] = true
+		}
+	}
 	for _, v := range t.tables {
-		if v.View != nil && !dropped[v.ID] {
-			for _, n := range v.View.Names[1:] {
-				read[n.Table] = true
+		if dropped[v.ID] {
+			continue
+		}
+		if v.View != nil {
+			note(v.View.Names[1:])
+		}
+		for _, p := range v.Security.Policies {
+			for _, c := range []*catalog.Condition{p.Using, p.Check} {
+				if c != nil {
+					note(c.Names)
+				}
 			}
 		}
 	}
 	for _, ref := range drop {
 		if d := t.tables[ref.ID]; d != nil && read[d.OID] {
-			return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", d.Name)
+			return errNewReader(d)
 		}
 	}
 	return nil
@@ -55,24 +68,30 @@ func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
 	return set
 }
 
-// columnsUnread refuses to drop columns that a view reads.
+// columnsUnread refuses to drop, or give other types to, columns that a view or another table's policy reads, and to take a key that a view needs.
 func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
-	dropped := make(map[int]bool)
+	var changed []int
 	for i := range base.Columns {
-		if !base.Columns[i].Dropped && next.Columns[i].Dropped {
-			dropped[i] = true
+		was, c := &base.Columns[i], &next.Columns[i]
+		if retyped := was.Type != c.Type || domainOf(was) != domainOf(c); !was.Dropped && (c.Dropped || retyped && base.View == nil) {
+			changed = append(changed, i)
 		}
 	}
-	if len(dropped) == 0 {
+	rekeyed := !slices.Equal(base.PrimaryKey, next.PrimaryKey) && !slices.Equal(base.DeclaredKey(), next.DeclaredKey())
+	if len(changed) == 0 && !rekeyed {
 		return nil
 	}
-	reads := func(n catalog.NamedTable) bool {
-		return n.Table == base.OID && slices.ContainsFunc(n.Used, func(c int) bool { return dropped[c] })
-	}
 	for _, v := range t.tables {
-		if v.View != nil && slices.ContainsFunc(v.View.Names[1:], reads) {
-			return pgerror.New(pgerror.SerializationFailure, "a view of table \"%s\" was made by another statement", base.Name)
+		reads := func(c int) bool {
+			return v.View.Reads(base.OID, c) || v.OID != base.OID && v.Security.Reader(base.OID, c) != nil
+		}
+		if slices.ContainsFunc(changed, reads) || rekeyed && v.View.NeedsKey(base.OID) {
+			return errNewReader(base)
 		}
 	}
 	return nil
+}
+
+func errNewReader(d *catalog.Table) *pgerror.Error {
+	return pgerror.New(pgerror.SerializationFailure, "a view or policy that reads table \"%s\" was made by another statement", d.Name)
 }

@@ -72,6 +72,16 @@ func (c *Condition) Reads(table object.OID, column int) bool {
 	})
 }
 
+// Reader is a policy with subqueries that depends on a column of a table; nil where there is none.
+func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
+	for i := range s.Policies {
+		if p := &s.Policies[i]; p.Using.Reads(table, column) || p.Check.Reads(table, column) {
+			return p
+		}
+	}
+	return nil
+}
+
 // RowCommand is what a RowPolicy is for. On disk: append only.
 type RowCommand uint8
 

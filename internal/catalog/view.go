@@ -189,6 +189,11 @@ func (v *View) Reads(table object.OID, column int) bool {
 	})
 }
 
+// NeedsKey reports whether a view needs a table to have its primary key.
+func (v *View) NeedsKey(table object.OID) bool {
+	return v != nil && slices.ContainsFunc(v.Names[1:], func(n NamedTable) bool { return n.Table == table && n.Keyed })
+}
+
 // IsView reports whether a table has no objects of its own: its rows are those of a query.
 func (t *Table) IsView() bool { return t.View != nil && !t.View.Materialized }
 
