@@ -80,3 +80,40 @@ func TestUnfinishedBuildsOfEmptiedTable(t *testing.T) {
 		t.Errorf("emptied: %v, foreign keys: %+v", emptied.Load(), keys)
 	}
 }
+
+// TestPanicOfResumedBuild holds that a panic ends a build that the node goes on with, and not the node.
+func TestPanicOfResumedBuild(t *testing.T) {
+	j, ctx := newJobs(t, "READ COMMITTED"), context.Background()
+	j.connect().do(t, "ALTER TABLE job ADD FOREIGN KEY (queue) REFERENCES queue NOT VALID")
+	table := j.world.Catalog().Relation("public", "job")
+	var panicked atomic.Bool
+	j.world.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" && panicked.CompareAndSwap(false, true) {
+			panic("a bug")
+		}
+		return nil
+	})
+	if err := j.backend.finishBuild(ctx, table, table.ForeignKeys[0].OID); sqlState(err) != "XX000" {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// TestAddedKeyLeavesNothingToResume holds that nobody sees the NOT NULL of a new primary key before that is built: who resumes a build
+// could not take it back, and another session could rely on it.
+func TestAddedKeyLeavesNothingToResume(t *testing.T) {
+	w, ctx := memory.New(2), context.Background()
+	c := connect(t, newBackend(t, w, Config{}), nil)
+	if err := c.query(ctx, "CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)"); err != nil {
+		t.Fatal(err)
+	}
+	var seen atomic.Bool
+	w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "snapshot" && w.Catalog().Relation("public", "t").Columns[0].NotNull {
+			seen.Store(true)
+		}
+		return nil
+	})
+	if err := c.query(ctx, "ALTER TABLE t ADD PRIMARY KEY (a) DEFERRABLE"); sqlState(err) != "23505" || seen.Load() {
+		t.Errorf("the error is %v, NOT NULL was seen: %v", err, seen.Load())
+	}
+}

@@ -54,7 +54,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 		return nil, err
 	}
 	a.skipBuilds()
-	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || a.refersToUnbuilt()) ||
+	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Spec.NotNull) > 0 || a.refersToUnbuilt()) ||
 		len(a.plan.Validate) > 0 && len(s.Actions) > 1
 	return p, nil
 }
@@ -68,6 +68,11 @@ func (a *alterer) actions(list []ast.AlterAction) error {
 		}
 		if err := a.action(action); err != nil {
 			return err
+		}
+		if i+1 == len(list) || pass(list[i+1]) > typesPass {
+			if err := a.followTypes(); err != nil {
+				return err
+			}
 		}
 		if err := a.keyRows(); err != nil {
 			return err
@@ -124,8 +129,10 @@ func outlastsBuild(action ast.AlterAction) bool {
 	return !ok || x.Constraint.Kind == ast.CheckConstraint || x.Constraint.NotValid || x.Constraint.Index != ""
 }
 
-// keysPass is the pass that adds primary keys and unique constraints.
-const keysPass = 4
+const (
+	typesPass = 1 // the pass that changes the types of columns
+	keysPass  = 4 // the pass that adds primary keys and unique constraints
+)
 
 // pass orders the actions of a statement as PostgreSQL does, whatever order they are written in: what is
 // dropped makes room for the rest, and a default is read as a value of the column's new type.
@@ -138,7 +145,7 @@ func pass(action ast.AlterAction) int {
 		case ast.DropDefault, ast.DropNotNull, ast.DropIdentity, ast.DropExpression:
 			return 0
 		case ast.SetType:
-			return 1
+			return typesPass
 		case ast.SetNotNull, ast.SetIdentity, ast.SetStored:
 			return 3
 		}
@@ -249,6 +256,7 @@ type alterer struct {
 	// refilled are columns that all rows get new values of, or those for which refilledRows holds.
 	refilled     []bind.NewValue
 	refilledRows expr.Expr
+	retyped      []retyping // until followTypes
 	// definitions are sequences that change with the table.
 	definitions []catalog.Definition
 }

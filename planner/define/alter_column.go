@@ -152,6 +152,29 @@ func (a *alterer) dropReaders(column int) ([]dependent, error) {
 		return nil, nil
 	}
 	all, err := a.binder.dependentsOf(a.binder.columnDependent(a.base, column))
+	return a.dropAll(all), err
+}
+
+// dropKeyReaders drops the views that need the primary key, with what needs these, or is refused for them. name is that of the key.
+func (a *alterer) dropKeyReaders(name string, cascade bool) error {
+	what := "constraint " + name + " on table " + a.binder.Shown(a.base)
+	var views []dependent
+	for _, v := range a.binder.Config.Catalog.ViewsOf(a.base.OID) {
+		if v.View.NeedsKey(a.base.OID) {
+			x := a.binder.tableDependent(v)
+			x.on = what
+			views = append(views, x)
+		}
+	}
+	more, err := a.binder.dependentsOf(views...)
+	if err != nil {
+		return err
+	}
+	return a.cascadeTo(a.dropAll(append(views, more...)), cascade, what)
+}
+
+// dropAll drops the views and policies among some dependents, and lists those that have not gone already.
+func (a *alterer) dropAll(all []dependent) []dependent {
 	var views, policies []dependent
 	for _, x := range all {
 		switch {
@@ -162,7 +185,7 @@ func (a *alterer) dropReaders(column int) ([]dependent, error) {
 			policies = append(policies, x)
 		}
 	}
-	return append(views, policies...), err
+	return append(views, policies...)
 }
 
 func (a *alterer) renameColumn(x *ast.RenameColumn) error {

@@ -31,6 +31,11 @@ func (a *alterer) dropConstraint(x *ast.DropConstraint) error {
 	i := slices.IndexFunc(t.Checks, func(c catalog.Check) bool { return c.Name == x.Name.Name })
 	unique := slices.IndexFunc(t.Indexes, func(o catalog.Index) bool { return o.Constraint && o.Name == x.Name.Name })
 	key := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == x.Name.Name })
+	if unique >= 0 && t.Indexes[unique].Primary || t.KeyName == x.Name.Name && !t.HiddenKey() {
+		if err := a.dropKeyReaders(x.Name.Name, x.Cascade); err != nil {
+			return err
+		}
+	}
 	switch {
 	case unique >= 0:
 		return a.removeIndex(unique, x.Cascade, "constraint "+x.Name.Name+" on table "+a.binder.Shown(a.base))

@@ -2,6 +2,7 @@ package define
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -63,22 +64,44 @@ func (a *alterer) setType(x *ast.AlterColumn, i int) error {
 	if c.Collation, err = collation(x.Collation, to); err != nil {
 		return err
 	}
-	widened := stays && to.IsInteger() && !c.Type.Is(to)
+	a.retyped = append(a.retyped, retyping{column: i, stays: stays, other: !c.Type.Is(to)})
 	c.Type, c.Domain, a.changed = to, domain, true
-	if err := a.rereadConditions(i); err != nil {
-		return err
-	}
-	if widened {
-		if err := a.recompute(i); err != nil {
-			return err
-		}
-	}
 	if c.Identity {
-		if err := a.alterIdentity(x, c, &ast.SequenceOptions{Type: &x.Type}); err != nil {
+		return a.alterIdentity(x, c, &ast.SequenceOptions{Type: &x.Type})
+	}
+	return nil
+}
+
+// retyping is a column that has got its new type.
+type retyping struct {
+	column int
+	stays  bool // the rows stay as they are
+	other  bool // the type differs by more than its modifier
+}
+
+// followTypes has conditions, indexes and foreign keys follow the new types. It comes behind all changes of types: one expression
+// may read several of the columns.
+func (a *alterer) followTypes() error {
+	for _, r := range a.retyped {
+		if err := a.rereadConditions(r.column); err != nil {
 			return err
 		}
 	}
-	return a.retypeKeys(i, stays)
+	for _, r := range a.retyped {
+		if r.stays && r.other && a.table.Columns[r.column].Type.IsInteger() {
+			if err := a.recompute(r.column); err != nil {
+				return err
+			}
+		}
+		if err := a.retypeKeys(r.column, r.stays); err != nil {
+			return err
+		}
+		if err := a.retypeReferences(r); err != nil {
+			return err
+		}
+	}
+	a.retyped = nil
+	return nil
 }
 
 // recompute has the conditions tested again, and the global entries made anew, that are computed of a column whose rows stay as they are: the
@@ -114,6 +137,15 @@ func sameDomain(a, b *catalog.ColumnDomain) bool {
 
 // unsecured refuses to change the type of a column that a policy reads.
 func (a *alterer) unsecured(column int) error {
+	refuse := func(p *catalog.RowPolicy, of *catalog.Table) error {
+		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
+			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Shown(of), a.table.Columns[column].Name)
+	}
+	for _, of := range a.binder.Config.Catalog.Tables {
+		if p := a.now(of).Security.Reader(a.base.OID, column); p != nil {
+			return refuse(p, of)
+		}
+	}
 	return a.conditions(func(p *catalog.RowPolicy, c **catalog.Condition) error {
 		reads := (*c).Reads(a.base.OID, column)
 		if (*c).Names == nil {
@@ -125,8 +157,7 @@ func (a *alterer) unsecured(column int) error {
 		if !reads {
 			return nil
 		}
-		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-			WithDetail("policy %s on table %s depends on column %q", p.Name, a.binder.Shown(a.base), a.table.Columns[column].Name)
+		return refuse(p, a.base)
 	})
 }
 
@@ -213,6 +244,13 @@ func (b *binder) retypeDefault(c *catalog.Column, to datum.Type) error {
 	if err != nil {
 		return err
 	}
+	if _, constant := x.(*expr.Const); constant {
+		if _, notNumber := strconv.ParseFloat((*d).Text, 64); notNumber == nil { // it was rounded for the old type
+			if x, err = b.reparse((*d).Text, &bind.Clause{Name: "DEFAULT expressions"}); err != nil {
+				return err
+			}
+		}
+	}
 	for cast, ok := x.(*expr.Cast); ok && cast.Context != expr.Explicit; cast, ok = x.(*expr.Cast) { // to the old type
 		x = cast.Arg
 	}
@@ -259,17 +297,30 @@ func (a *alterer) retypeKeys(i int, stays bool) error {
 			x.Entries, x.Building = 0, true
 		}
 	}
+	return nil
+}
+
+// retypeReferences sees to it that the foreign keys from and to other tables can have a column's new type. These tables get new versions where
+// that decides: who is changing the type at that end has to begin again.
+func (a *alterer) retypeReferences(of retyping) error {
+	t, i := a.table, of.column
+	fits := func(name string, other *catalog.Table, parent, child *catalog.Column) error {
+		if of.other && !of.stays {
+			a.changing(other)
+		}
+		return refers(name, parent, child)
+	}
 	for _, k := range t.ForeignKeys {
 		parent := a.binder.Config.Catalog.TableByOID(k.Parent)
 		if at := slices.Index(k.Columns, i); at >= 0 && parent != nil && parent.OID != t.OID {
-			if err := refers(k.Name, &parent.Columns[k.To[at]], &t.Columns[i]); err != nil {
+			if err := fits(k.Name, parent, &parent.Columns[k.To[at]], &t.Columns[i]); err != nil {
 				return err
 			}
 		}
 	}
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
-		if at := slices.Index(r.Key.To, i); at >= 0 && r.Table.OID != t.OID {
-			if err := refers(r.Key.Name, &t.Columns[i], &r.Table.Columns[r.Key.Columns[at]]); err != nil {
+		if at := slices.Index(r.Key.To, i); at >= 0 && r.Table.OID != t.OID && a.keeps(r) {
+			if err := fits(r.Key.Name, r.Table, &t.Columns[i], &r.Table.Columns[r.Key.Columns[at]]); err != nil {
 				return err
 			}
 		}
@@ -347,6 +398,19 @@ func (a *alterer) reread(encoded *[]byte, column int, condition bool) error {
 	}
 	*encoded = expr.Append(nil, x)
 	return nil
+}
+
+// reparse binds the text of an expression.
+func (b *binder) reparse(text string, in *bind.Clause) (expr.Expr, error) {
+	stmt, err := b.Config.Parse(b.Context, "SELECT ("+text+"\n)")
+	if err != nil {
+		return nil, bind.Unplaced(err)
+	}
+	x, err := b.Expr(stmt.(*ast.Select).Items[0].Expr, in)
+	if err != nil {
+		return nil, bind.Unplaced(err)
+	}
+	return b.fold(x)
 }
 
 // castsTo reports whether an expression is a column, or a cast of it to a type.

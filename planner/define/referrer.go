@@ -11,7 +11,7 @@ import (
 func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on string) (list []dependent) {
 	for _, r := range a.binder.Config.Catalog.Referrers(a.base) {
 		same := func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID }
-		if !needs(r.Key) || !slices.ContainsFunc(a.now(r.Table).ForeignKeys, same) { // it is dropped already
+		if !needs(r.Key) || !a.keeps(r) {
 			continue
 		}
 		x := a.binder.referrerDependent(r)
@@ -21,6 +21,11 @@ func (a *alterer) dropReferrers(needs func(k *catalog.ForeignKey) bool, on strin
 		child.ForeignKeys = slices.DeleteFunc(child.ForeignKeys, same)
 	}
 	return list
+}
+
+// keeps reports whether the statement has not dropped a foreign key so far.
+func (a *alterer) keeps(r catalog.Referrer) bool {
+	return slices.ContainsFunc(a.now(r.Table).ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == r.Key.OID })
 }
 
 // needsIndex reports whether a foreign key finds its parents by an index: before the statement, or by what that has left so far.

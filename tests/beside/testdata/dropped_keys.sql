@@ -46,3 +46,13 @@ INSERT INTO c VALUES (1);
 ALTER TABLE p DROP CONSTRAINT p_pkey CASCADE, DROP CONSTRAINT twin CASCADE;
 INSERT INTO c VALUES (2);
 DROP TABLE c, p;
+
+-- A view that groups by a primary key needs it.
+CREATE TABLE grouped (id int PRIMARY KEY, a int);
+CREATE VIEW by_key AS SELECT a FROM grouped GROUP BY id;
+CREATE VIEW over_key AS SELECT a FROM by_key;
+CREATE VIEW by_both AS SELECT a FROM grouped GROUP BY id, a;
+ALTER TABLE grouped DROP CONSTRAINT grouped_pkey;
+ALTER TABLE grouped DROP CONSTRAINT grouped_pkey CASCADE;
+SELECT relname FROM pg_class WHERE relname IN ('by_key', 'over_key', 'by_both');
+DROP TABLE grouped CASCADE;

@@ -56,3 +56,32 @@ ALTER TABLE twice ALTER n TYPE text, ALTER n TYPE numeric;
 ALTER TABLE twice ALTER n TYPE bigint, ALTER n TYPE text USING n + 1;
 SELECT * FROM twice;
 DROP TABLE twice;
+
+-- Conditions and indexes follow the new types of all their columns at once.
+CREATE TABLE pair (a int, b int, c int, d int, CHECK (a < b), CHECK (c / d > 0));
+CREATE UNIQUE INDEX ON pair ((a + b)) WHERE a < b;
+INSERT INTO pair VALUES (1, 2, 3, 2);
+ALTER TABLE pair ALTER a TYPE interval USING a * interval '1s', ALTER b TYPE interval USING b * interval '1s';
+INSERT INTO pair VALUES ('0s', '3s');
+ALTER TABLE pair ALTER c TYPE numeric, ALTER d TYPE real;
+SELECT count(*) FROM pg_constraint WHERE conrelid = 'pair'::regclass AND pg_get_constraintdef(oid) LIKE '%(c)::double precision / d%';
+DROP TABLE pair;
+
+-- A default is not what the old type has rounded it to.
+CREATE TABLE rounded (a int DEFAULT 1.7, b numeric(5, 2) DEFAULT -0.125, c int DEFAULT 3);
+ALTER TABLE rounded ALTER a TYPE numeric, ALTER b TYPE numeric(6, 3), ALTER c TYPE text;
+INSERT INTO rounded DEFAULT VALUES RETURNING *;
+DROP TABLE rounded;
+
+-- A foreign key that the statement drops does not hold the type.
+CREATE TABLE referred (id int PRIMARY KEY);
+CREATE TABLE referring (id int REFERENCES referred);
+ALTER TABLE referred DROP CONSTRAINT referred_pkey CASCADE, ALTER id TYPE text;
+DROP TABLE referring, referred;
+
+-- The policy of another table holds the type, too.
+CREATE TABLE allowed (id int);
+CREATE TABLE guarded (id int);
+CREATE POLICY listed ON guarded USING (id IN (SELECT id FROM allowed));
+ALTER TABLE allowed ALTER id TYPE text;
+DROP TABLE guarded, allowed;
