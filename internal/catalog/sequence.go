@@ -39,6 +39,17 @@ func (s *Sequence) SameValues(o *Sequence) bool {
 	return s.State == o.State && s.Increment == o.Increment && s.Min == o.Min && s.Max == o.Max && s.Cycle == o.Cycle
 }
 
+// Within refuses a value outside of the limits. what is the option that gives it.
+func (s *Sequence) Within(what string, n int64) error {
+	switch {
+	case n < s.Min:
+		return pgerror.New(pgerror.InvalidParameterValue, "%s value (%d) cannot be less than MINVALUE (%d)", what, n, s.Min)
+	case n > s.Max:
+		return pgerror.New(pgerror.InvalidParameterValue, "%s value (%d) cannot be greater than MAXVALUE (%d)", what, n, s.Max)
+	}
+	return nil
+}
+
 // MaxOf is the greatest value of an integer type.
 func MaxOf(t datum.Type) int64 {
 	switch {

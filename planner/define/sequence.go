@@ -214,15 +214,6 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 	if s.Min >= s.Max {
 		return invalid("MINVALUE (%d) must be less than MAXVALUE (%d)", s.Min, s.Max)
 	}
-	within := func(what string, n int64) error {
-		switch {
-		case n < s.Min:
-			return invalid("%s value (%d) cannot be less than MINVALUE (%d)", what, n, s.Min)
-		case n > s.Max:
-			return invalid("%s value (%d) cannot be greater than MAXVALUE (%d)", what, n, s.Max)
-		}
-		return nil
-	}
 	if n, ok := v["start"]; ok {
 		s.Start = n
 	} else if fresh && s.Increment > 0 {
@@ -230,7 +221,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 	} else if fresh {
 		s.Start = s.Max
 	}
-	if err := within("START", s.Start); err != nil {
+	if err := s.Within("START", s.Start); err != nil {
 		return err
 	}
 	_, again := v["again"]
@@ -238,7 +229,7 @@ func (b *binder) applyOptions(s *catalog.Sequence, o *ast.SequenceOptions, fresh
 		if s.State, s.First = 0, s.Start; ok {
 			s.First = n
 		}
-		if err := within("RESTART", s.First); err != nil {
+		if err := s.Within("RESTART", s.First); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ const buildPause = 100 * time.Millisecond
 // build completes what a schema change has added to a table, which is t now, and validates what it is to. Where that
 // fails, what was added is taken back.
 func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
-	adds := &addition{table: t.OID, checked: a.Validate, notNull: a.Spec.NotNull}
+	adds := &addition{table: t.OID, checked: a.Validate}
 	if !a.None {
 		adds.made = added(a.Spec.Table, t)
 	}

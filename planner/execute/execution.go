@@ -29,6 +29,7 @@ type Execution struct {
 	// each reads the newest state.
 	snapshot *KeptSnapshot
 	source   *pgcatalog.Source // what all relations of the catalog are computed from; nil until one is read
+	began    *catalog.Snapshot // the node's catalog when the statement began
 	env      expr.Env
 	seed     uint64 // drawn when a program wants random values
 	run      operator.Runtime
@@ -61,7 +62,7 @@ type Execution struct {
 // nil: it is a transaction of its own.
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
 	e := x.execution(ctx, p, settings, tx)
-	e.env.Params = params
+	e.env.Params, e.began = params, x.deps.Catalog.Catalog()
 	if err := e.start(ctx); err != nil {
 		e.touches = nil
 		e.Close()

@@ -46,7 +46,8 @@ func (e *Execution) createTable(ctx context.Context, c *plan.CreateTable) error 
 }
 
 // exclusiveWithParents is exclusive of a table, nil where it is new, and of those that the new foreign keys of its wanted descriptor refer
-// to: they change, too. The error is ErrReplan where one of these is not what the keys were planned against.
+// to: they change, too. The error is ErrReplan where one of these is not what the keys were planned against, or a label of an enum
+// that the descriptor may have is gone.
 func (e *Execution) exclusiveWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
 	var parents []*catalog.Table
 	for _, p := range e.plan.Tables {
@@ -54,18 +55,20 @@ func (e *Execution) exclusiveWithParents(ctx context.Context, wanted, t *catalog
 			parents = append(parents, p)
 		}
 	}
-	if release, err = e.exclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 {
+	if release, err = e.exclusive(ctx, append(slices.Clone(parents), t)); err != nil || len(parents) == 0 && t == nil {
 		return release, err
 	}
 	if err := e.x.deps.Catalog.Refresh(ctx); err != nil {
 		release()
 		return nil, e.x.unasked(ctx, err)
 	}
-	for _, p := range parents {
-		if now := e.catalog().Tables[p.ID]; (now == nil || now.Version != p.Version) && e.tx.own(p.ID) == nil {
-			release()
-			return nil, ErrReplan
-		}
+	changed := func(p *catalog.Table) bool {
+		now := e.catalog().Tables[p.ID]
+		return (now == nil || now.Version != p.Version) && e.tx.own(p.ID) == nil
+	}
+	if slices.ContainsFunc(parents, changed) || e.x.deps.Catalog.Catalog().Relabelled(e.began) {
+		release()
+		return nil, ErrReplan
 	}
 	return release, nil
 }
@@ -85,7 +88,13 @@ func (e *Execution) alter(ctx context.Context, change catalog.Change) (*catalog.
 		return nil, err
 	}
 	defer release()
-	t, err := e.schema().AlterTable(ctx, change)
+	asking := ctx
+	if e.tx == nil && (builds(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
+		var stop context.CancelFunc // only who hears what was made can take it back
+		asking, stop = outlasting(ctx, answerGrace)
+		defer stop()
+	}
+	t, err := e.schema().AlterTable(asking, change)
 	return t, e.changed(ctx, err)
 }
 
@@ -181,6 +190,9 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		return err
 	}
 	if len(c.Change.Set) > 0 {
+		if err := e.sequencesFit(ctx, c.Change.Set); err != nil {
+			return err
+		}
 		if err := e.changed(ctx, e.schema().ChangeDefinitions(ctx, c.Change)); err != nil {
 			return err
 		}

@@ -29,6 +29,24 @@ func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequen
 	return p, err
 }
 
+// sequencesFit refuses new limits of sequences that leave out where these stand.
+func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) error {
+	for i := range set {
+		s, old := set[i].Sequence, e.catalog().Definitions[set[i].OID]
+		if s == nil || old == nil || s.State != old.Sequence.State || s.Min <= old.Sequence.Min && s.Max >= old.Sequence.Max {
+			continue
+		}
+		p, err := e.x.SequencePosition(ctx, e.tx, old.OID)
+		if err != nil {
+			return err
+		}
+		if err := s.Within("RESTART", p.Last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sequences are those that a transaction sees.
 func (x *Executor) sequences(tx *Transaction) Sequences {
 	if tx != nil && tx.draft != nil {

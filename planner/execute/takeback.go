@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -15,7 +16,6 @@ type addition struct {
 	table   object.OID
 	made    map[object.OID]bool // indexes and foreign keys
 	checked []object.OID        // those that were there before
-	notNull []int               // columns
 }
 
 // without is a table that has lost the addition; nil where it has nothing of it. What another session has completed meanwhile stays: that one
@@ -29,10 +29,6 @@ func (a *addition) without(t *catalog.Table) *catalog.Table {
 	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return goes(k.OID, k.Building) })
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
-	}
-	next.Columns = slices.Clone(t.Columns)
-	for _, i := range a.notNull {
-		next.Columns[i].NotNull = slices.Contains(t.PrimaryKey, i) || slices.Contains(next.DeclaredKey(), i)
 	}
 	return &next
 }
@@ -62,6 +58,19 @@ func (e *Execution) takeBack(ctx context.Context, a *addition, failure error) {
 		for sleep(ctx, buildPause) == nil && x.remove(ctx, a) != nil {
 		}
 	})
+}
+
+// answerGrace is how long a cancelled statement still waits to hear whether the oracle has added what it was to build.
+const answerGrace = time.Second
+
+// outlasting returns a context that ends some time after another.
+func outlasting(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		_ = sleep(longer, by)
+		cancel()
+	})
+	return longer, func() { stop(); cancel() }
 }
 
 // remove is one try of takeBack.

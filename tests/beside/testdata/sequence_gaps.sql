@@ -25,3 +25,16 @@ SELECT setval('far', 5000);
 ALTER SEQUENCE far MINVALUE 1000 START 1000;
 SELECT nextval('far');
 DROP SEQUENCE far;
+
+-- They have to hold where it stands.
+CREATE SEQUENCE near;
+ALTER SEQUENCE near MINVALUE 10 START 10;
+SELECT nextval('near');
+ALTER SEQUENCE near MINVALUE 10 START 10;
+SELECT setval('near', 40000, false);
+ALTER SEQUENCE near MAXVALUE 100;
+ALTER SEQUENCE near AS smallint;
+SELECT nextval('near');
+ALTER SEQUENCE near MINVALUE 10 MAXVALUE 100 START 10 RESTART;
+SELECT nextval('near');
+DROP SEQUENCE near;
