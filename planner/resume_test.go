@@ -88,7 +88,9 @@ func TestPanicOfResumedBuild(t *testing.T) {
 	table := j.world.Catalog().Relation("public", "job")
 	var panicked atomic.Bool
 	j.world.SetHook(func(step string, _ object.PartitionID) error {
-		if step == "snapshot" && panicked.CompareAndSwap(false, true) {
+		// The first one ends the build. The second comes while that is taken back, on the goroutine of the caller.
+		if step == "snapshot" || step == "refresh" && panicked.Load() {
+			panicked.Store(true)
 			panic("a bug")
 		}
 		return nil
