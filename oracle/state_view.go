@@ -26,29 +26,16 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	return nil, false
 }
 
-// viewless refuses to drop tables that a view or a policy reads which stays.
+// viewless refuses to drop tables that a view reads which stays.
 func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
 	}
 	dropped, read := tableSet(drop), make(map[object.OID]bool)
-	note := func(names []catalog.NamedTable) {
-		for _, n := range names {
-			read[n.Table] = true
-		}
-	}
 	for _, v := range t.tables {
-		if dropped[v.ID] {
-			continue
-		}
-		if v.View != nil {
-			note(v.View.Names[1:])
-		}
-		for _, p := range v.Security.Policies {
-			for _, c := range []*catalog.Condition{p.Using, p.Check} {
-				if c != nil {
-					note(c.Names)
-				}
+		if v.View != nil && !dropped[v.ID] {
+			for _, n := range v.View.Names[1:] {
+				read[n.Table] = true
 			}
 		}
 	}

@@ -72,7 +72,7 @@ func (c *Condition) Reads(table object.OID, column int) bool {
 	})
 }
 
-// Reader is a policy with subqueries that depends on a column of a table; nil where there is none.
+// Reader is a policy with subqueries that depends on a column of a table, or on any where that is negative; nil: there is none.
 func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
 	for i := range s.Policies {
 		if p := &s.Policies[i]; p.Using.Reads(table, column) || p.Check.Reads(table, column) {

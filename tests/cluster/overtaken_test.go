@@ -32,7 +32,6 @@ func TestOvertakenSchemaChange(t *testing.T) {
 		{"ALTER TABLE t DROP CONSTRAINT t_pkey", "CREATE VIEW v AS SELECT a FROM t GROUP BY id", "2BP01"},
 		{"ALTER TABLE t DROP a", policy, "2BP01"},
 		{"ALTER TABLE t ALTER a TYPE text", policy, "0A000"},
-		{"DROP TABLE t", policy, "2BP01"},
 	} {
 		for _, begin := range []string{"", "BEGIN"} {
 			harness.MustExec(t, holder, `DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE DOMAIN d int; CREATE DOMAIN other int; CREATE SEQUENCE s;
