@@ -158,14 +158,14 @@ func (b *building) begin(ctx context.Context, e *Execution) *Execution {
 	return e.step(ctx, tx)
 }
 
-// commit commits one transaction after another. Between two it leaves others a quarter of the time that the last one took: about
-// that much of it is spent in the log, where they have waited.
+// commit commits one transaction after another. Between two it leaves others half of the time that the last one took: they
+// have waited for the log and for processors meanwhile, and keep about half of their throughput so.
 func (b *building) commit(ctx context.Context, tx *Transaction) error {
 	b.committing.Lock()
 	defer b.committing.Unlock()
 	began := time.Now()
 	err := tx.Commit(ctx)
-	_ = sleep(ctx, time.Since(began)/4)
+	_ = sleep(ctx, time.Since(began)/2)
 	return err
 }
 
