@@ -1,20 +1,10 @@
 package command
 
-import "github.com/ssmr/ssmr/internal/object"
-
 // AppendLockRequest encodes a LockRequest.
 func AppendLockRequest(dst []byte, l *LockRequest) []byte {
 	dst = append(dst, byte(l.Mode), byte(l.Wait))
 	dst = appendTransaction(dst, l.Owner)
-	return appendSpans(appendLockedIDs(dst, l.IDs), l.Spans)
-}
-
-func appendLockedIDs(dst []byte, ids []object.ID) []byte {
-	dst = appendUint(dst, uint64(len(ids)))
-	for _, id := range ids {
-		dst = appendString(dst, id)
-	}
-	return dst
+	return appendSpans(appendIDs(dst, l.IDs), l.Spans)
 }
 
 // DecodeLockRequest is the inverse of AppendLockRequest.
@@ -35,25 +25,15 @@ func (r *reader) lockRequest() *LockRequest {
 	if l.Owner.IsZero() {
 		r.fail("a lock of no transaction")
 	}
-	l.IDs, l.Spans = r.lockedIDs(), r.spans()
+	l.IDs, l.Spans = r.ids(), r.spans()
 	return l
-}
-
-func (r *reader) lockedIDs() (ids []object.ID) {
-	if n := r.count(1); n > 0 {
-		ids = make([]object.ID, n)
-		for i := range ids {
-			ids[i] = object.ID(r.string())
-		}
-	}
-	return ids
 }
 
 // AppendRowLocks encodes a list of RowLocks.
 func AppendRowLocks(dst []byte, list []RowLocks) []byte {
 	dst = appendUint(dst, uint64(len(list)))
 	for _, l := range list {
-		dst = appendSpans(appendLockedIDs(append(dst, byte(l.Mode)), l.IDs), l.Spans)
+		dst = appendSpans(appendIDs(append(dst, byte(l.Mode)), l.IDs), l.Spans)
 	}
 	return dst
 }
@@ -71,7 +51,7 @@ func DecodeRowLocks(b []byte) ([]RowLocks, error) {
 func (r *reader) rowLocks() []RowLocks {
 	list := make([]RowLocks, r.count(3))
 	for i := range list {
-		list[i] = RowLocks{Mode: RowLock(r.byte()), IDs: r.lockedIDs(), Spans: r.spans()}
+		list[i] = RowLocks{Mode: RowLock(r.byte()), IDs: r.ids(), Spans: r.spans()}
 		if list[i].Mode < ForKeyShare || list[i].Mode > ForUpdate {
 			r.fail("unknown kind of lock")
 		}

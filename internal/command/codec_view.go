@@ -92,23 +92,11 @@ func appendSince(dst []byte, s Since) []byte {
 func (r *reader) since() Since { return Since{Index: r.uint(), Most: r.int()} }
 
 func appendChanges(dst []byte, c *Changes) []byte {
-	dst = appendBool(appendUint(dst, c.Index), c.All)
-	dst = appendUint(dst, uint64(len(c.Objects)))
-	for _, id := range c.Objects {
-		dst = appendString(dst, id)
-	}
-	return dst
+	return appendIDs(appendBool(appendUint(dst, c.Index), c.All), c.Objects)
 }
 
 func (r *reader) changes() Changes {
-	c := Changes{Index: r.uint(), All: r.bool()}
-	if n := r.count(1); n > 0 {
-		c.Objects = make([]object.ID, n)
-		for i := range c.Objects {
-			c.Objects[i] = object.ID(r.string())
-		}
-	}
-	return c
+	return Changes{Index: r.uint(), All: r.bool(), Objects: r.ids()}
 }
 
 // AppendValidate encodes a Validate; for stop see AppendRead.
