@@ -102,11 +102,11 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 
 func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	snap := b.Config.Catalog
-	switch self := snap.Actor(b.Config.Role); {
+	switch self, taken := snap.Actor(b.Config.Role), b.freeName(to); {
 	case !self.Superuser && !self.CreateDB:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to rename database")
-	case b.freeName(to) != nil:
-		return nil, b.freeName(to)
+	case taken != nil:
+		return nil, taken
 	case from == b.Config.Database:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "current database cannot be renamed")
 	case snap.DatabaseNamed(from) == nil:
