@@ -8,6 +8,17 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
+// beforeRead has others execute a statement before the nth read from now on.
+func (f *fixture) beforeRead(nth int64, sql string) {
+	var reads atomic.Int64
+	f.w.SetHook(func(step string, _ object.PartitionID) error {
+		if step == "read" && reads.Add(1) == nth {
+			f.must(nil, sql)
+		}
+		return nil
+	})
+}
+
 // TestEntriesAndRowsOfOneInstant holds that a statement of READ COMMITTED reads the entries of a global index and their rows
 // in one state, wherever the scan stands. One row has the value at any time. Others give it to another before the nth read.
 func TestEntriesAndRowsOfOneInstant(t *testing.T) {
@@ -25,13 +36,7 @@ func TestEntriesAndRowsOfOneInstant(t *testing.T) {
 			f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 			f.run("CREATE INDEX ga ON g (a) WITH (scope = 'global')")
 			f.run("INSERT INTO g VALUES (1, 1), (2, 2)")
-			var reads atomic.Int64
-			f.w.SetHook(func(step string, _ object.PartitionID) error {
-				if step == "read" && reads.Add(1) == nth {
-					f.must(nil, "UPDATE g SET a = 3 - a")
-				}
-				return nil
-			})
+			f.beforeRead(nth, "UPDATE g SET a = 3 - a")
 			tx := f.x.Begin(execute.TransactionOptions{ReadCommitted: true})
 			if got := f.must(tx, sql); got != "1" {
 				t.Errorf("%s, changed before read %d: %s rows", sql, nth, got)
@@ -53,13 +58,7 @@ func TestMoveFindsAtOneInstant(t *testing.T) {
 			f.run("CREATE TABLE g (id int PRIMARY KEY, a int)")
 			f.run("INSERT INTO g VALUES (1, 1), (2, 2)")
 			f.run("MOVE g WHERE true TO PARTITION 1")
-			var reads atomic.Int64
-			f.w.SetHook(func(step string, _ object.PartitionID) error {
-				if step == "read" && reads.Add(1) == nth {
-					f.must(nil, "UPDATE g SET a = a + 10")
-				}
-				return nil
-			})
+			f.beforeRead(nth, "UPDATE g SET a = a + 10")
 			f.run("MOVE g WHERE " + where + " TO PARTITION 2")
 			f.w.SetHook(nil)
 			if got := f.must(nil, "SELECT id FROM g WHERE _partition = 2"); got != "2" {
