@@ -14,9 +14,9 @@ const (
 	lookEvery = 20 * time.Millisecond
 	// tooLate is how long a goroutine may wait for a processor where none computes for long.
 	tooLate = 3 * time.Millisecond
-	// longRun is what goroutines compute at a time, on average, where some do not stop. Short statements keep
-	// a processor for some 30 µs.
-	longRun = 200 * time.Microsecond
+	// longRun is what goroutines compute at a time, on average, where some do not stop. A look-up keeps a processor for
+	// some 30 µs; transactions that read ranges of a hundred rows come to 400 µs on a slow machine.
+	longRun = 500 * time.Microsecond
 	// leastWork is what the process has to compute between two looks for the average to say anything.
 	leastWork = 2 * time.Millisecond
 	// moreThreads are added at a time, mostThreads at most, and stay for calm after the last long computation.
