@@ -78,9 +78,7 @@ func (e *Execution) finishChanges(ctx context.Context) error {
 		}
 	}
 	defer e.present()()
-	unchecked := e.unchecked
-	e.unchecked = nil
-	if err := e.upholdKeys(ctx, unchecked...); err != nil {
+	if err := e.upholdKeys(ctx); err != nil {
 		return err
 	}
 	if !e.plan.Changes() {

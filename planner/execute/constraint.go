@@ -151,7 +151,8 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 }
 
 // uphold does, behind writes, what the constraints want, or fails as they are broken. What is judged is
-// what the statement has made of the rows in the end.
+// what the statement has made of the rows in the end. Foreign keys are left to upholdKeys: another write of the
+// statement may bring the parent, or take the children away.
 func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowChange) error {
 	if len(changes) == 0 {
 		return nil
@@ -165,14 +166,10 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 			return err
 		}
 	}
-	if len(c.keys)+len(c.referrers) == 0 {
-		return nil
-	}
-	if e.plan.Changes() || e.cascades || e.upserts { // another write may bring the parent, or take the children away
+	if len(c.keys)+len(c.referrers) > 0 {
 		e.unchecked = append(e.unchecked, uncheckedRows{c, changes})
-		return nil
 	}
-	return e.upholdKeys(ctx, uncheckedRows{c, changes})
+	return nil
 }
 
 // uncheckedRows are changes whose foreign keys are still to be upheld.
@@ -184,10 +181,11 @@ type uncheckedRows struct {
 // upholdKeys is uphold of foreign keys: those of the tables, and those that refer to them. It goes breadth first, as
 // PostgreSQL's queue of triggers does. Of each level the changes come first, then the refusals: rows that go as well are in
 // nobody's way.
-func (e *Execution) upholdKeys(ctx context.Context, level ...uncheckedRows) error {
-	defer func() { e.unchecked = nil }()
+func (e *Execution) upholdKeys(ctx context.Context) error {
 	changed := false
-	for ; len(level) > 0; level, e.unchecked = e.unchecked, nil {
+	for len(e.unchecked) > 0 {
+		level := e.unchecked
+		e.unchecked = nil
 		for _, refuses := range []bool{false, true} {
 			for _, rows := range level {
 				if err := e.followParents(ctx, rows, refuses); err != nil {

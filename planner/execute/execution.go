@@ -42,7 +42,6 @@ type Execution struct {
 	touches  []Touch     // for Trace
 	held     memory.Hold // by all stages, until Close
 	cascades bool        // it is the action of a foreign key
-	upserts  bool        // it updates rows, and then creates others (see upsert)
 	refills  bool        // it is a part of a schema change (see refill)
 	ended    bool
 	outdated bool // a row that it has read without a lock has changed since (plan.Lock, plan.LockRows)
@@ -50,7 +49,7 @@ type Execution struct {
 	wantsOthers bool
 	drafts      []draftRead
 
-	unchecked []uncheckedRows // of the parts of a statement with changes in its WITH, and of what foreign keys have changed
+	unchecked []uncheckedRows // of the statement's writes, and of what foreign keys have changed
 }
 
 // Start begins to execute a plan. A statement that changes something is carried
@@ -162,7 +161,10 @@ func (e *Execution) begin(ctx context.Context) error {
 	if e.plan.Changes() {
 		return e.beginAll(ctx)
 	}
-	return e.carryOut(ctx)
+	if err := e.carryOut(ctx); err != nil {
+		return err
+	}
+	return e.upholdKeys(ctx)
 }
 
 func (e *Execution) carryOut(ctx context.Context) error {

@@ -180,7 +180,8 @@ func (l *loading) findParents(ctx context.Context) error {
 	for i := range changes {
 		changes[i].new = l.in.made[i].Values
 	}
-	err := sub.upholdKeys(ctx, uncheckedRows{l.c, changes})
+	sub.unchecked = []uncheckedRows{{l.c, changes}}
+	err := sub.upholdKeys(ctx)
 	if err == nil {
 		err = sub.tx.keep(ctx)
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // upsert carries out an INSERT ... ON CONFLICT DO UPDATE that may give rows other keys, and so take them to other groups. It
-// finds those that are there, updates them as an UPDATE does, and creates the others. Foreign keys come behind both.
+// finds those that are there, updates them as an UPDATE does, and creates the others.
 func (in *insertion) upsert(ctx context.Context) error {
 	e, n, t := in.e, in.n, in.n.Table
 	ids := make([]object.ID, len(in.made))
@@ -66,8 +66,6 @@ func (in *insertion) upsert(ctx context.Context) error {
 			order = append(order, false)
 		}
 	}
-	e.upserts = true
-	defer func() { e.upserts = false }()
 	if err := found.write(ctx); err != nil {
 		return err
 	}
@@ -79,13 +77,6 @@ func (in *insertion) upsert(ctx context.Context) error {
 	in.n, in.made, e.rows = create, missing, nil
 	if err := in.write(ctx, e.constraintsOf(t, command.Create, nil)); err != nil {
 		return err
-	}
-	if !e.plan.Changes() { // else behind all parts
-		unchecked := e.unchecked
-		e.unchecked = nil
-		if err := e.upholdKeys(ctx, unchecked...); err != nil {
-			return err
-		}
 	}
 	e.affected += updated
 	if !n.Returning {
