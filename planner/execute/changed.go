@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
@@ -67,10 +68,10 @@ func (e *Execution) beginAll(ctx context.Context) error {
 	return e.finishChanges(ctx)
 }
 
-// finishChanges carries out the statements of WITH whose rows nobody has read to their end. Then come the
-// foreign keys of all parts, with their actions, and the unique constraints that are deferrable.
+// finishChanges carries out the statements of WITH whose rows nobody has read to their end, the last one first
+// as in PostgreSQL. Then come the foreign keys of all parts, with their actions, and the unique constraints that are deferrable.
 func (e *Execution) finishChanges(ctx context.Context) error {
-	for number, s := range e.plan.Shared {
+	for number, s := range slices.Backward(e.plan.Shared) {
 		if _, changes := s.(*plan.Changed); changes {
 			if err := e.run.Finish(ctx, number); err != nil {
 				return err

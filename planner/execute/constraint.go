@@ -182,7 +182,7 @@ type uncheckedRows struct {
 // PostgreSQL's queue of triggers does. Of each level the changes come first, then the refusals: rows that go as well are in
 // nobody's way.
 func (e *Execution) upholdKeys(ctx context.Context) error {
-	changed := false
+	changed, followed := false, false
 	for len(e.unchecked) > 0 {
 		level := e.unchecked
 		e.unchecked = nil
@@ -196,10 +196,11 @@ func (e *Execution) upholdKeys(ctx context.Context) error {
 		changed = changed || len(e.unchecked) > 0
 		for _, rows := range level {
 			for _, k := range rows.of.keys {
-				if err := e.upholdKey(ctx, rows, k, changed); err != nil {
+				if err := e.upholdKey(ctx, rows, k, changed || followed); err != nil {
 					return err
 				}
 			}
+			followed = followed || len(rows.of.referrers) > 0 // rows of later writes may have gone with their parents
 		}
 	}
 	if changed && e.tx.single {

@@ -97,3 +97,22 @@ SELECT id FROM wu WHERE u = 2;
 COMMIT;
 SELECT * FROM wu ORDER BY id;
 DROP TABLE wu;
+
+-- A row that the statement has inserted goes with its parent, unless it is checked before.
+CREATE TABLE wp (id int PRIMARY KEY);
+CREATE TABLE wc (id int PRIMARY KEY, p int REFERENCES wp ON DELETE CASCADE);
+INSERT INTO wp VALUES (1), (2), (3);
+WITH d AS (DELETE FROM wp WHERE id = 1 RETURNING id) INSERT INTO wc SELECT 1, id FROM d RETURNING *;
+WITH i AS (INSERT INTO wc VALUES (2, 2)) DELETE FROM wp WHERE id = 2;
+WITH d AS (DELETE FROM wp WHERE id = 3) INSERT INTO wc VALUES (3, 3);
+WITH d AS (DELETE FROM wp WHERE id = 3 RETURNING id) INSERT INTO wc SELECT 3, id FROM d UNION ALL SELECT 4, 4;
+SELECT * FROM wp FULL JOIN wc ON wc.p = wp.id;
+DROP TABLE wc, wp;
+
+-- Of the statements whose rows nobody reads, the last comes first.
+CREATE TABLE wl (id int PRIMARY KEY, v int);
+INSERT INTO wl VALUES (1, 1);
+WITH i AS (INSERT INTO wl VALUES (1, 2)), d AS (DELETE FROM wl WHERE id = 1) VALUES (1);
+WITH a AS (UPDATE wl SET v = v + 10), b AS (UPDATE wl SET v = v + 100) VALUES (1);
+SELECT * FROM wl;
+DROP TABLE wl;
