@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -20,11 +21,11 @@ type arbiter struct {
 
 // arbitrate decides for each row what ON CONFLICT does with it where that is about unique indexes: it is
 // left out, or it is the EXCLUDED row of the one that is there, or it is new. The primary key of a new one
-// must be free then, unless that is an arbiter, too.
-func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
+// must be free then, unless that is an arbiter, too. It returns how many rows it has decided: see inTurns.
+func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error) {
 	arbiters, err := in.arbiters(ctx, c)
 	if err != nil || len(in.made) == 0 {
-		return err
+		return 0, err
 	}
 	ids := make([]object.ID, len(in.made))
 	for i := range in.made {
@@ -32,12 +33,12 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 	}
 	keys, err := in.e.find(ctx, in.n.Table, nil, ids, 0)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	kept, changed := in.made[:0], make(map[object.ID]bool)
 	for i, row := range in.made {
 		if err := look(ctx, i); err != nil {
-			return err
+			return 0, err
 		}
 		taken := keys[row.ID] != nil || changed[row.ID]
 		if taken && in.n.AnyKey {
@@ -45,23 +46,24 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 		}
 		conflict, err := conflicting(arbiters, i)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		switch {
 		case conflict != "" && in.n.Conflict == command.ConflictSkips:
 			continue
-		case conflict != "" && changed[conflict]:
-			return command.UpdatedTwice()
+		case in.n.Conflict == command.ConflictUpdates && changed[cmp.Or(conflict, row.ID)]:
+			in.made = kept
+			return i, nil
 		case conflict != "":
 			row.ID = conflict
 		case taken:
-			return command.DuplicateKey(in.n.Table, row.Values, in.e.env.Format)
+			return 0, command.DuplicateKey(in.n.Table, row.Values, in.e.env.Format)
 		}
 		for _, a := range arbiters {
 			if id := a.ids[i]; id != "" && conflict == "" {
 				_, values, err := a.heldEntry(ctx, in.e, row.Values)
 				if err != nil {
-					return err
+					return 0, err
 				}
 				a.there[id] = values
 			}
@@ -69,7 +71,7 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) error {
 		kept, changed[row.ID] = append(kept, row), true
 	}
 	in.made = kept
-	return nil
+	return len(ids), nil
 }
 
 // arbiters looks up the entries that the rows would have in the indexes that ON CONFLICT is about, and

@@ -80,10 +80,20 @@ func (in *insertion) insertRows(ctx context.Context) error {
 			return err
 		}
 	}
-	if in.arbitrated {
-		if err := in.arbitrate(ctx, c); err != nil {
-			return err
-		}
+	if in.meets() {
+		return in.inTurns(ctx, c)
+	}
+	return in.writeTurn(ctx, c)
+}
+
+// meets reports whether this node, not a partition, finds out which rows ON CONFLICT is for.
+func (in *insertion) meets() bool { return in.arbitrated || in.n.Updates != nil }
+
+// writeTurn writes the rows in made.
+func (in *insertion) writeTurn(ctx context.Context, c *constraints) error {
+	e, n := in.e, in.n
+	if n.Conflict == command.ConflictUpdates && e.tx != nil && slices.ContainsFunc(in.made, e.rewritten) {
+		return command.UpdatedTwice()
 	}
 	if e.traces() {
 		for i := range in.made {
@@ -288,7 +298,7 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	if err != nil {
 		return err
 	}
-	if !in.arbitrated && !in.loading.findsRepeated() && in.repeated(c.ID) {
+	if !in.meets() && !in.loading.findsRepeated() && in.repeated(c.ID) {
 		switch in.n.Conflict {
 		case command.ConflictSkips:
 			return nil

@@ -11,6 +11,73 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
+// inTurns writes the rows of an INSERT ... ON CONFLICT: as a rule all at once. PostgreSQL goes row by row, so a row that
+// meets the same one as a row before it has to wait until that is written, which may free the key.
+func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
+	e, rest := in.e, in.made
+	done, err := in.nextTurn(ctx, c)
+	if err != nil {
+		return err
+	}
+	if done == len(rest) {
+		return in.writeTurn(ctx, c)
+	}
+	if !e.plan.Changes() {
+		defer e.tx.print.Begin()()
+		e.tx.print.Present()
+	}
+	var returned turnRows
+	for n, affected := in.n, int64(0); ; {
+		if err := in.writeTurn(ctx, c); err != nil {
+			return err
+		}
+		if affected += e.affected; n.Returning {
+			returned = append(returned, e.rows)
+			e.rows = &returned
+		}
+		if e.affected, rest = affected, rest[done:]; len(rest) == 0 {
+			return nil
+		}
+		// The rows that are looked at in vain are no more than twice those that are written.
+		*in = insertion{e: e, n: n, made: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
+		if done, err = in.nextTurn(ctx, c); err != nil {
+			return err
+		}
+	}
+}
+
+// nextTurn leaves in made what can be written at once, and returns for how many of its rows that stands.
+func (in *insertion) nextTurn(ctx context.Context, c *constraints) (int, error) {
+	if in.arbitrated {
+		return in.arbitrate(ctx, c)
+	}
+	all := in.made
+	for in.made = all[:0]; len(in.made) < len(all) && !in.repeated(all[len(in.made)].ID); {
+		in.made = all[:len(in.made)+1]
+	}
+	return len(in.made), nil
+}
+
+// rewritten reports whether a row meets one that another turn or part of the statement has created or updated.
+func (e *Execution) rewritten(row plan.Created) bool {
+	o := e.tx.print.Object(row.ID)
+	return e.tx.print.Rewritten(o) && o.Kind == command.EffectPut
+}
+
+// turnRows are the rows of RETURNING of all turns. They are in memory, and need no Close.
+type turnRows []operator.Rows
+
+func (r *turnRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for ; len(*r) > 0; *r = (*r)[1:] {
+		if row, ok, err := (*r)[0].Next(ctx); ok || err != nil {
+			return row, ok, err
+		}
+	}
+	return nil, false, nil
+}
+
+func (r *turnRows) Close() { *r = nil }
+
 // upsert carries out an INSERT ... ON CONFLICT DO UPDATE that may give rows other keys, and so take them to other groups. It
 // finds those that are there, updates them as an UPDATE does, and creates the others.
 func (in *insertion) upsert(ctx context.Context) error {
