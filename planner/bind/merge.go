@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -76,7 +77,8 @@ type merger struct {
 	target    string // the names by which the clauses know the table, and the source
 	source    string
 	with      *ast.With
-	written   []string // the queries of with that write
+	// The queries of with that write. They are carried out in this order, so that keys are freed before they are taken.
+	deletes, updates, inserts []string
 }
 
 // check names the two sides, and refuses clauses that no row can reach.
@@ -194,7 +196,14 @@ func (m *merger) clause(c *ast.MergeClause, number int) error {
 	}
 	name := mergeClause + strconv.Itoa(number)
 	m.add(name, q)
-	m.written = append(m.written, name)
+	switch {
+	case c.Delete:
+		m.deletes = append(m.deletes, name)
+	case c.Set != nil:
+		m.updates = append(m.updates, name)
+	default:
+		m.inserts = append(m.inserts, name)
+	}
 	return nil
 }
 
@@ -231,7 +240,7 @@ func (m *merger) values(in *ast.Insert) (items []ast.SelectItem, err error) {
 func (m *merger) result() *ast.Select {
 	yes := []ast.SelectItem{{Expr: &ast.Literal{Kind: ast.Bool, Text: "true"}}}
 	var all *ast.Select
-	for _, name := range m.written {
+	for _, name := range slices.Concat(m.deletes, m.updates, m.inserts) {
 		one := &ast.Select{Items: yes, From: m.rows(name)}
 		if all != nil {
 			one = &ast.Select{Op: ast.Union, All: true, Left: all, Right: one}

@@ -89,3 +89,11 @@ MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = ma.id WHEN MATCHED THEN UPDA
 MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = ma.id WHEN MATCHED THEN UPDATE SET v = id;
 MERGE INTO mt USING ma JOIN mb USING (k) ON mt.id = k WHEN MATCHED THEN UPDATE SET v = 1;
 DROP TABLE mt, ma, mb;
+
+-- A clause can take a key that a later one frees.
+CREATE TABLE freed (id int PRIMARY KEY, u int UNIQUE);
+INSERT INTO freed VALUES (1, 1), (2, 2), (3, 3);
+MERGE INTO freed USING (VALUES (1), (4)) s (i) ON id = i WHEN NOT MATCHED THEN INSERT VALUES (4, 1) WHEN MATCHED THEN UPDATE SET u = 10;
+MERGE INTO freed USING (VALUES (2), (3)) s (i) ON id = i WHEN MATCHED AND i = 3 THEN UPDATE SET u = 2 WHEN MATCHED THEN DELETE;
+SELECT * FROM freed ORDER BY id;
+DROP TABLE freed;
