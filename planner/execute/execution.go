@@ -48,6 +48,7 @@ type Execution struct {
 	// wantsOthers says that it will probably lock other rows if it is started over: the first ones that are left.
 	wantsOthers bool
 	drafts      []draftRead
+	failedIn    *catalog.Table // whose write has failed first
 
 	unchecked []uncheckedRows // of the statement's writes, and of what foreign keys have changed
 }
@@ -243,6 +244,14 @@ func (e *Execution) hidden() error {
 	return nil
 }
 
+// wrote notes the table of a write that has failed, and returns its error: that names the table, but not its schema.
+func (e *Execution) wrote(t *catalog.Table, err error) error {
+	if err != nil && e.failedIn == nil {
+		e.failedIn = t
+	}
+	return err
+}
+
 // toClient is an error as the client is told it. Partitions do not know what schemas are called, and name
 // public; nor what types are; nor who asks, and show him the row that has failed. Errors about foreign keys are made here, and right.
 func (e *Execution) toClient(err error) error {
@@ -263,6 +272,11 @@ func (e *Execution) toClient(err error) error {
 		if !mayRead(e.settings.Actor, t, shownColumns(t, failed)) {
 			copied.Detail = ""
 		}
+		failed, err = &copied, &copied
+	}
+	if t := e.failedIn; t != nil && t.Name == failed.Table { // others may have its name, and the plan does not know where cascades go
+		copied := *failed
+		copied.Schema = snap.SchemaName(t.Schema)
 		failed, err = &copied, &copied
 	}
 	if failed.Code == pgerror.WithCheckOptionViolation { // it is about the view
@@ -350,11 +364,11 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 		operator.PassOn(e.rows)
 		return err
 	case *plan.Insert:
-		return e.insert(ctx, r)
+		return e.wrote(r.Table, e.insert(ctx, r))
 	case *plan.Modify:
-		return e.modify(ctx, r)
+		return e.wrote(r.Table, e.modify(ctx, r))
 	case *plan.ModifyRows:
-		return e.modifyRows(ctx, r)
+		return e.wrote(r.Table, e.modifyRows(ctx, r))
 	case *plan.Move:
 		return e.move(ctx, r)
 	case *plan.Explain:

@@ -394,7 +394,7 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 		err = sub.modify(ctx, m)
 	}
 	if err != nil {
-		return err
+		return e.wrote(child, err)
 	}
 	stays := action == catalog.SetDefault // the default may be the key that is gone, and so may the new key when it is rounded
 	for _, rows := range sub.unchecked {
