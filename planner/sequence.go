@@ -88,13 +88,11 @@ const mayRead = privilege.Usage | privilege.Select
 // lastVal is lastval: currval of the sequence that has given the session its last value.
 func (s *Session) lastVal() (int64, error) {
 	v, ok := s.sequences[s.lastSequence]
-	if !ok {
+	seq := s.catalog().Definitions[s.lastSequence]
+	if !ok || seq == nil {
 		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
 	}
-	if seq := s.catalog().Definitions[s.lastSequence]; seq != nil {
-		return v, s.mayUse(seq, mayRead)
-	}
-	return v, nil
+	return v, s.mayUse(seq, mayRead)
 }
 
 // setSequence is setval: the next value is the one behind value, or value itself where that was

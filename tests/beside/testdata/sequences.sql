@@ -49,3 +49,9 @@ begin read only;
 select setval('f_id_seq', 6000);
 rollback;
 drop table f;
+
+-- lastval ends with its sequence.
+create sequence gone;
+select nextval('gone');
+drop sequence gone;
+select lastval();
