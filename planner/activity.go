@@ -211,6 +211,9 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	if err := s.once(); err != nil {
 		return false, err
 	}
+	if s.effects != nil && s.effects.signalled[sentSignal{pid, end}] {
+		return s.awaitEnd(pid, wait)
+	}
 	list, err := s.listActivity()
 	if err != nil {
 		return false, err
@@ -223,7 +226,8 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 			return false, err
 		}
 		there, err := s.backend.deps.Peers.Signal(s.ctx, uint32(pid), end)
-		if there && err == nil && wait > 0 {
+		if there && err == nil {
+			s.effects.signal(sentSignal{pid, end})
 			return s.awaitEnd(pid, wait)
 		}
 		if there || err != nil {
@@ -234,8 +238,11 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	return false, nil
 }
 
-// awaitEnd waits until a session is gone.
+// awaitEnd waits until a session is gone, if there is a time to wait.
 func (s *Session) awaitEnd(pid int32, wait time.Duration) (gone bool, err error) {
+	if wait <= 0 {
+		return true, nil
+	}
 	const look = 20 * time.Millisecond
 	for left := wait; left > 0; left -= look {
 		list, err := s.listActivity()

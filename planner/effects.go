@@ -1,9 +1,11 @@
 package planner
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/advisory"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
@@ -15,6 +17,39 @@ type effects struct {
 	// notified says that it has called pg_notify; the transaction had so many events and steps then.
 	notified      bool
 	events, steps int
+	parameters    undo // what set_config has changed
+	// sequences and lastSequence are the session's when currval or lastval was first called; nil: none was.
+	sequences    map[object.OID]int64
+	lastSequence object.OID
+	// signalled are the signals that were sent. They cannot be taken back, and are not repeated.
+	signalled map[sentSignal]bool
+}
+
+type sentSignal struct {
+	pid int32
+	end bool
+}
+
+func (e *effects) setConfig(key string, was before) {
+	if e != nil {
+		e.parameters.merge(undo{key: was})
+	}
+}
+
+func (e *effects) readSequences(s *Session) {
+	if e != nil && e.sequences == nil {
+		e.sequences, e.lastSequence = maps.Clone(s.sequences), s.lastSequence
+	}
+}
+
+func (e *effects) signal(sent sentSignal) {
+	if e == nil {
+		return
+	}
+	if e.signalled == nil {
+		e.signalled = make(map[sentSignal]bool)
+	}
+	e.signalled[sent] = true
 }
 
 func (e *effects) lock(lock advisory.Lock) {
@@ -48,7 +83,7 @@ func (e *effects) notify(events, steps int) {
 // takeBackEffects is called before a statement is started over. It fails where that must not be.
 func (r *running) takeBackEffects() error {
 	s, done := r.s, r.effects
-	r.effects = effects{}
+	r.effects = effects{signalled: done.signalled}
 	if done.unlocked { // others may have had the lock since
 		return pgerror.New(pgerror.SerializationFailure, "a statement that has given up an advisory lock cannot be started over").
 			WithDetail("It has changed no rows.")
@@ -58,7 +93,14 @@ func (r *running) takeBackEffects() error {
 			s.advisoryUnlock(lock)
 		}
 	}
-	if done.notified && !r.st.cursor { // other statements may have come since a cursor was declared
+	if r.st.cursor { // other statements may have come since it was declared
+		return nil
+	}
+	s.takeBack(&done.parameters)
+	if done.sequences != nil {
+		s.sequences, s.lastSequence = done.sequences, done.lastSequence
+	}
+	if done.notified {
 		s.join().Events().Truncate(done.events)
 		s.tx.steps = slices.Delete(s.tx.steps, min(done.steps, len(s.tx.steps)), len(s.tx.steps))
 	}

@@ -206,3 +206,38 @@ func TestReplayRepeatsNoEffect(t *testing.T) {
 		}
 	}
 }
+
+// TestRestartSeesSessionAsItWas holds that a statement which is started over does not see what its first start has set, or drawn.
+func TestRestartSeesSessionAsItWas(t *testing.T) {
+	for _, value := range []string{
+		"set_config('my.n', current_setting('my.n') || '1', false)::int",
+		"set_config('my.n', current_setting('my.n') || '1', true)::int",
+		"currval('s') + 0 * nextval('s')",
+		"lastval() + 0 * nextval('another')",
+	} {
+		w := memory.New(1)
+		b := newBackend(t, w, Config{})
+		main, other := connect(t, b, nil), connect(t, b, nil)
+		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE SEQUENCE s; CREATE SEQUENCE another START 5")
+		main.do(t, "SET my.n = 0; SELECT nextval('s')")
+		changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+		main.do(t, "INSERT INTO t SELECT n + 1, "+value+" FROM t WHERE id = 1")
+		if got, want := main.do(t, "SELECT n FROM t WHERE id = 8"), main.do(t, "SELECT 1 AS n"); got != want {
+			t.Errorf("%s: %s", value, got)
+		}
+	}
+}
+
+// TestRestartSignalsOnce holds that a statement which is started over does not repeat a signal: it would hit the next statement.
+func TestRestartSignalsOnce(t *testing.T) {
+	w := memory.New(1)
+	b, signals := newBackend(t, w, Config{}), new(signalCount)
+	b.deps.Peers = signals
+	main, other := connect(t, b, nil), connect(t, b, nil)
+	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)")
+	changeOnce(t, w, other, "UPDATE t SET n = 7 WHERE id = 1")
+	got := main.do(t, "INSERT INTO t SELECT 2, n FROM t WHERE id = 1 AND pg_cancel_backend(9)")
+	if *signals != 1 || !strings.Contains(got, "INSERT 0 1") {
+		t.Errorf("%d signals: %s", *signals, got)
+	}
+}

@@ -47,6 +47,7 @@ func (s *Session) sequence(function, name string) (int64, error) {
 		if err := s.once(); err != nil { // executed again, the transaction would draw other values than the client was told
 			return 0, err
 		}
+		s.effects.readSequences(s)
 	}
 	if function == "lastval" {
 		return s.lastVal()

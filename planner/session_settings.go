@@ -130,6 +130,7 @@ func (s *Session) set(name, value string, local bool) error {
 // assign gives a parameter a value that is right.
 func (s *Session) assign(known *settings.Setting, key, value string, local bool) {
 	s.remember(key)
+	s.effects.setConfig(key, s.was(key))
 	s.change(known, key, func() {
 		if local {
 			s.locals[key] = value
