@@ -127,8 +127,14 @@ func (in *insertion) create(ctx context.Context, c *constraints) error {
 		return err
 	}
 	in.output.wanted = n.Returning || c != nil
+	program := n.Program.Program
+	if n.Returning && len(in.items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
+		// Some rows may be left out. The keys of the others tell their order.
+		program.Project, in.output.key = withKey(program.Project, n.Table), len(n.Table.PrimaryKey)
+		in.cmd.Program = command.EncodeProgram(&program)
+	}
 	if c != nil {
-		c.tell(&in.writing, n.Program.Program)
+		c.tell(&in.writing, program)
 	}
 	if n.Conflict == command.ConflictUpdates {
 		in.hearUpdates()

@@ -33,9 +33,9 @@ type returned struct {
 	row  []byte
 }
 
-// keep takes what a partition has changed and returned. Where each object gave a row the places of these are
-// known; otherwise the rows stay in the partition's order. Their memory is bounded within a transaction.
-// Outside, the statement has taken effect, and partitions bound what one returns.
+// keep takes what a partition has changed and returned. Where each object gave a row, or the rows have their keys, the
+// places of these are known; otherwise the rows stay in the partition's order. Their memory is bounded within a
+// transaction. Outside, the statement has taken effect, and partitions bound what one returns.
 func (w *writing) keep(ctx context.Context, g group, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output
@@ -43,11 +43,17 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 		return nil
 	}
 	exact := len(result.Rows) == len(g.at)
-	size, most := int64(0), o.most
+	size, most, left := int64(0), o.most, g.at
 	for n, row := range result.Rows {
 		rank := 1 << 30
 		if exact {
 			rank = w.items[g.at[n]].rank
+		} else if o.key > 0 && len(left) > 0 {
+			id, _, _ := o.idOf(w.table, row) // who decodes the row for the client tells what is wrong with it
+			for len(left) > 1 && w.items[left[0]].ID != id {
+				left = left[1:]
+			}
+			rank = w.items[left[0]].rank
 		}
 		o.rows = append(o.rows, returned{rank, row})
 		size += int64(len(row)) + 48
@@ -133,17 +139,16 @@ func (w *writing) noteUpdates(g group, result *command.Result) {
 	}
 }
 
-// idOf makes the id of an object from a row that ends with its key, and returns the
-// columns before that.
+// idOf makes the id of an object from a row that has its key, and returns the columns before that.
 func (o *output) idOf(t *catalog.Table, row []byte) (object.ID, []datum.Datum, error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil {
 		return "", nil, internalError("a partition's row: %w", err)
 	}
-	n := len(values) - o.key
+	n := len(values) - o.key - o.told
 	if n < 0 {
 		return "", nil, internalError("a partition's row is too short")
 	}
-	id, err := plan.KeyOf(t, values[n:])
+	id, err := plan.KeyOf(t, values[n:n+o.key])
 	return id, values[:n], err
 }

@@ -27,3 +27,17 @@ WITH w AS (UPDATE uk SET v = 61 WHERE id = 4 RETURNING *) INSERT INTO uk SELECT 
 COMMIT;
 SELECT * FROM uk ORDER BY id;
 DROP TABLE uk_child, uk;
+
+-- RETURNING keeps the order of the rows, also where some are left out: clients match them with their own by that.
+CREATE TABLE uo (id int PRIMARY KEY, v int REFERENCES uo);
+CREATE TABLE uo_plain (id int PRIMARY KEY, v int) /*ssmr WITH (placement = 'hash') ssmr*/;
+CREATE TABLE uo_default (id int PRIMARY KEY, v int);
+INSERT INTO uo SELECT g FROM generate_series(1, 30, 3) g;
+INSERT INTO uo_plain SELECT * FROM uo;
+INSERT INTO uo_default SELECT * FROM uo;
+INSERT INTO uo SELECT g, 1 FROM generate_series(20, 1, -1) g ON CONFLICT DO NOTHING RETURNING id;
+INSERT INTO uo_plain SELECT g, 1 FROM generate_series(20, 1, -1) g ON CONFLICT DO NOTHING RETURNING id;
+INSERT INTO uo_default SELECT g, 1 FROM generate_series(20, 1, -1) g ON CONFLICT DO NOTHING RETURNING id;
+INSERT INTO uo SELECT g, 4 FROM generate_series(30, 1, -1) g ON CONFLICT (id) DO UPDATE SET v = 4 WHERE uo.v = 1 RETURNING v, id;
+INSERT INTO uo_default SELECT g, 4 FROM generate_series(30, 1, -1) g ON CONFLICT (id) DO UPDATE SET v = 4 WHERE uo_default.v = 1 RETURNING v, id;
+DROP TABLE uo, uo_plain, uo_default;
