@@ -151,6 +151,12 @@ func (s *Snapshot) NameTypes(err error) error {
 		return err
 	}
 	named := *e
+	if digits, ok := strings.CutPrefix(e.DataType, typeNumber); ok {
+		n, _ := strconv.ParseUint(digits, 10, 32)
+		if d := s.Type(datum.Type{OID: uint32(n)}); d != nil {
+			named.Schema = s.SchemaName(d.Schema)
+		}
+	}
 	for _, text := range []*string{&named.Message, &named.Detail, &named.Hint, &named.DataType} {
 		*text = s.nameTypes(*text)
 	}
