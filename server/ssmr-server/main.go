@@ -177,6 +177,10 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 // for each few transactions would take a tenth of their time.
 const garbagePercent = 200
 
+// hugeBytes bounds the part of the heap that has huge pages, as half of its limit does: the system may fill up again what the
+// runtime has given back of them, and where the heap comes near its limit that half is in use anyway.
+const hugeBytes = 512 << 20
+
 // limitHeap has the garbage collector work seldom, and harder near limits.memory. GOGC and a smaller GOMEMLIMIT
 // stand. Allocations are profiled only where profiles are served: the runtime never forgets a stack that it has seen, and
 // clients can make any number of different ones.
@@ -190,6 +194,7 @@ func limitHeap(cfg *configs.Config) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(garbagePercent)
 	}
+	adviseHugePages(min(debug.SetMemoryLimit(-1)/2, hugeBytes))
 }
 
 func shutdown(node *server.Node, grace time.Duration, log *slog.Logger) {
