@@ -55,7 +55,7 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	}
 	a.skipBuilds()
 	a.plan.Atomic = a.mayBeRefused() && (slices.ContainsFunc(s.Actions, outlastsBuild) || len(a.plan.Spec.NotNull) > 0 || a.refersToUnbuilt()) ||
-		len(a.plan.Validate) > 0 && len(s.Actions) > 1
+		len(a.plan.Validate) > 0 && len(s.Actions) > 1 || a.table.FullName() != base.FullName()
 	return p, nil
 }
 

@@ -144,9 +144,11 @@ func (e *Execution) prepare() {
 
 // changesMore reports whether a schema change is more than one change of the catalog. One that reads all rows
 // first is: nobody sees it before they are found right, and it can be cancelled without effect. What is built with it
-// would be too much for one transaction.
+// would be too much for one transaction. So is one that may wait for a name while it has tables: only transactions learn of a deadlock.
 func changesMore(root plan.Root) bool {
 	switch r := root.(type) {
+	case *plan.CreateTable:
+		return !r.Exists && len(r.Spec.Table.ForeignKeys) > 0
 	case *plan.Drop:
 		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:

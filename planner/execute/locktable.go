@@ -100,11 +100,8 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 	ctx, stop := lockTime(ctx, e.settings.LockTimeout)
 	defer stop()
 	if e.tx != nil {
-		if release, err = e.tx.unused(ctx, ids); err != nil {
-			return nil, err
-		}
-		if err = e.tx.lockRanges(ctx, parts, spans, command.ForUpdate); err != nil {
-			release()
+		lock := func(ctx context.Context) error { return e.tx.lockRanges(ctx, parts, spans, command.ForUpdate) }
+		if release, err = e.tx.unused(ctx, ids, lock); err != nil {
 			return nil, err
 		}
 		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
@@ -121,29 +118,30 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 // exclusiveAlone is one try of exclusive for a change that is no part of a transaction.
 func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := e.x.Begin(TransactionOptions{})
-	unclaim, err := claims.unused(ctx, ids)
+	var tx *Transaction
+	unclaim, err := claims.unused(ctx, ids, func(ctx context.Context) error {
+		for {
+			tx = e.x.Begin(TransactionOptions{})
+			n, err := tx.lockAtOnce(ctx, parts, spans)
+			if err == nil {
+				return nil
+			}
+			tx.Rollback()
+			parts = append([]object.PartitionID{parts[n]}, slices.Delete(slices.Clone(parts), n, n+1)...)
+			if n == 0 || ctx.Err() != nil {
+				return interrupted(ctx, err)
+			}
+		}
+	})
 	if err != nil {
 		claims.Rollback()
 		return nil, err
 	}
-	for {
-		tx := e.x.Begin(TransactionOptions{})
-		n, err := tx.lockAtOnce(ctx, parts, spans)
-		release := func() {
-			tx.Rollback()
-			unclaim()
-			claims.Rollback()
-		}
-		if err == nil {
-			return release, nil
-		}
-		if n == 0 || ctx.Err() != nil {
-			release()
-			return nil, err
-		}
+	return func() {
 		tx.Rollback()
-		parts = append([]object.PartitionID{parts[n]}, slices.Delete(slices.Clone(parts), n, n+1)...)
-	}
+		unclaim()
+		claims.Rollback()
+	}, nil
 }
 
 // holdsOthersUp is how long a schema change that has a table in one group of partitions waits for it in another.
@@ -175,7 +173,7 @@ func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.uses.
 // use notes that the transaction uses tables, and waits where others are about to change them. The error is ErrReplan where one
 // has been changed since the plan was made: a node hears of that before the table is given back.
 func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
-	if err := t.x.uses.Use(ctx, t.owner(), tables); err != nil {
+	if err := t.x.uses.Use(ctx, t.owner(), tables, t.Await); err != nil {
 		return err
 	}
 	snap := t.Catalog()
@@ -212,11 +210,11 @@ func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
 	}
 }
 
-// unused waits until no other transaction uses tables, and keeps others from it until release is called.
-func (t *Transaction) unused(ctx context.Context, tables []object.TableID) (release func(), err error) {
+// unused waits until no other transaction uses tables, has lock lock their rows, and keeps others from them until release is called.
+func (t *Transaction) unused(ctx context.Context, tables []object.TableID, lock func(context.Context) error) (release func(), err error) {
 	tell := t.x.deps.ClaimTables
 	if tell == nil {
 		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return t.x.ClaimTables(c) }
 	}
-	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await)
+	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, lock)
 }

@@ -63,7 +63,7 @@ type Truncate struct {
 // AlterTable replaces a table's descriptor.
 type AlterTable struct {
 	// Atomic says that the statement has to be a transaction: what it builds may fail, and it changes more than
-	// is taken back with that.
+	// is taken back with that; or it may wait for a name.
 	Atomic bool
 	Spec   catalog.Change
 	// Drop are views that go with a column, before, and comments that follow a new name.

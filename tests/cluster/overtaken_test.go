@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/ssmr/ssmr/tests/harness"
 )
 
@@ -123,5 +125,39 @@ func TestCopyBesideSchemaChange(t *testing.T) {
 			t.Errorf("%s: the errors are %q and %q, want %q", change, a, b, code)
 		}
 		wantSound(t, changer, "t")
+	}
+}
+
+// TestClaimInACircle holds that a schema change which keeps others from its table, and waits for one of these, does not do so for ever.
+func TestClaimInACircle(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	for i, test := range []struct{ first, between, change, code string }{
+		// The INSERT has locked a row of t, which it does not name, and waits for one of u.
+		{"SELECT FROM u FOR UPDATE", "INSERT INTO child VALUES (1, 1)", "ALTER TABLE t ADD more int", ""},
+		{"SELECT FROM u FOR UPDATE", "INSERT INTO child VALUES (1, 1)", "BEGIN; ALTER TABLE t ADD more int", ""},
+		{"CREATE TABLE z ()", "", "ALTER TABLE t RENAME TO z", "40P01"},
+		{"CREATE TABLE z ()", "", "CREATE TABLE z (id int REFERENCES t)", "40P01"},
+	} {
+		t.Run(test.change, func(t *testing.T) {
+			t.Parallel()
+			schema := fmt.Sprint("s", i)
+			connect := func() *pgx.Conn {
+				c := harness.Connect(t, node)
+				harness.MustExec(t, c, "SET statement_timeout = '30s'; SET search_path = "+schema)
+				return c
+			}
+			holder, writer, changer := connect(), connect(), connect()
+			harness.MustExec(t, holder, "CREATE SCHEMA "+schema+`; CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY);
+				CREATE TABLE child (t int REFERENCES t, u int REFERENCES u); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1)`)
+			harness.MustExec(t, holder, "BEGIN; "+test.first)
+			waits := "SELECT count(*) FROM ssmr.locks WHERE NOT granted AND schema = '" + schema + "' AND table_name = "
+			written := waiting(t, node, writer, test.between, waits+"'u'")
+			changed := waiting(t, node, changer, test.change, waits+"'t'")
+			_, err := holder.Exec(t.Context(), "SELECT FROM t")
+			harness.MustExec(t, holder, "ROLLBACK")
+			if a, b, c := harness.SQLState(err), harness.SQLState(<-written), harness.SQLState(<-changed); b != "" || a+c != "" && a+c != test.code {
+				t.Errorf("the errors are %q, %q and %q", a, b, c)
+			}
+		})
 	}
 }

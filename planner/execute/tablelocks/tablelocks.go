@@ -1,7 +1,9 @@
 package tablelocks
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -18,6 +20,8 @@ type Claim struct {
 	Tables []object.TableID     `json:"tables"`
 	// Shuts has others who do not use them yet wait, until the claim is told again without it, or was not told for claimFor.
 	Shuts bool `json:"shuts"`
+	// Held says that it has the tables, and gives others no more turns.
+	Held bool `json:"held,omitempty"`
 }
 
 // claimFor is how long a claim lasts after it was told last; it is told again each claimAgain.
@@ -39,12 +43,20 @@ type heardClaim struct {
 	over  chan struct{} // closed when another one takes its place, or none
 }
 
+// Await is called now and then with a transaction that is waited for, and ends the waiting with its error.
+type Await func(context.Context, object.TransactionID) error
+
 // Use notes that a transaction uses tables. It waits where others claim them.
-func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table) error {
+func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await Await) error {
 	for {
 		claim := u.tryUse(by, tables)
 		if claim == nil {
 			return nil
+		}
+		if claim.Held {
+			if err := await(ctx, claim.By); err != nil {
+				return cmp.Or(context.Cause(ctx), err)
+			}
 		}
 		expired := time.NewTimer(time.Until(claim.until))
 		select {
@@ -155,13 +167,24 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 	return list
 }
 
-// Exclusive waits until no other transaction uses tables. Who comes later waits until release is called, but for turns
-// in which others go on while one that has come before does not end. tell tells all nodes of a claim, and returns who uses
-// its tables; await is called now and then with one of these, and ends the waiting with its error.
-func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await func(context.Context, object.TransactionID) error) (release func(), err error) {
-	claim, over := Claim{By: by, Tables: tables}, Claim{By: by}
+// The time that Exclusive gives to lock, at first and at most, and its longest pause.
+const (
+	lockFirst    = time.Second
+	lockMost     = 8 * time.Second
+	longestPause = 100 * time.Millisecond
+)
+
+// errTurnOver ends a call of lock.
+var errTurnOver = errors.New("it is the turn of others")
+
+// Exclusive waits until no other transaction uses tables, and lock has locked their rows. Who comes later waits until release is
+// called, but for turns in which others go on while one that has come before does not end: that one may be waiting for them.
+// tell tells all nodes of a claim, and returns who uses its tables. Where the context of lock ends, it returns the cause.
+func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await Await, lock func(context.Context) error) (release func(), err error) {
+	claim, patience := Claim{By: by, Tables: tables}, lockFirst
+	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
 	var turn locks.Turn
-	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, 100*time.Millisecond) {
+	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longestPause) {
 		claim.Shuts = !turn.Aside()
 		users := tell(ctx, claim)
 		if len(users) == 0 && !claim.Shuts {
@@ -169,22 +192,43 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 			users = tell(ctx, claim)
 		}
 		if len(users) == 0 && ctx.Err() == nil {
-			break
-		}
-		if n%8 == 0 && len(users) > 0 { // after 0.1 s, and then nearly each second
+			stop := repeat(ctx, claim, tell)
+			locking, end := context.WithTimeoutCause(ctx, patience, errTurnOver)
+			err = lock(locking)
+			end()
+			stop()
+			if err == nil {
+				break
+			}
+			if errors.Is(err, errTurnOver) {
+				over()
+				err, patience, pause = nil, min(2*patience, lockMost), longestPause
+			}
+		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, and then nearly each second
 			err = await(ctx, users[n/8%len(users)])
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			err = context.Cause(ctx)
+		if err == nil {
+			select {
+			case <-time.After(pause):
+				continue
+			case <-ctx.Done():
+				err = context.Cause(ctx)
+			}
 		}
-		if err != nil {
-			tell(context.WithoutCancel(ctx), over)
-			return nil, err
-		}
+		over()
+		return nil, err
 	}
-	again, stop := context.WithCancel(context.WithoutCancel(ctx))
+	claim.Held = true
+	stop := repeat(ctx, claim, tell)
+	return func() {
+		stop()
+		over()
+	}, nil
+}
+
+// repeat tells a claim again and again, until stop is called.
+func repeat(ctx context.Context, claim Claim, tell func(context.Context, Claim) []object.TransactionID) (stop func()) {
+	again, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var telling sync.WaitGroup
 	telling.Go(func() {
 		ticker := time.NewTicker(claimAgain)
@@ -199,8 +243,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 		}
 	})
 	return func() {
-		stop()
+		cancel()
 		telling.Wait()
-		tell(context.WithoutCancel(ctx), over)
-	}, nil
+	}
 }

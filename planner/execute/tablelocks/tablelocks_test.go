@@ -24,7 +24,7 @@ func TestWaitForUnusedTablesEnds(t *testing.T) {
 			return []object.TransactionID{{Node: "other", Sequence: 1}}
 		}
 		await := func(context.Context, object.TransactionID) error { return nil }
-		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, tell, await); !errors.Is(err, context.Canceled) {
+		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, tell, await, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("asked %d times: %v", last, err)
 		}
 	}
