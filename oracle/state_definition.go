@@ -196,6 +196,9 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 		}) {
 			return errDefinitionChanged()
 		}
+		if !gone[table.OID] && !c.Early && slices.ContainsFunc(table.Needs(), func(id object.OID) bool { return gone[id] }) {
+			return errDefinitionChanged()
+		}
 	}
 	for id, d := range t.definitions {
 		if d.Domain != nil && !gone[id] && gone[catalog.TypeNumber(d.Domain.Below())] {

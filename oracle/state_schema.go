@@ -222,7 +222,7 @@ func (t *tx) createTable(c *createTable) schemaAnswer {
 		if r.Err, busy = t.relatable(&d); busy || r.Err != nil {
 			return busy
 		}
-		if r.Err, busy = t.viewStands(&d); busy || r.Err != nil {
+		if r.Err, busy = t.needsStand(&d, nil); busy || r.Err != nil {
 			return busy
 		}
 		j := t.newJob(jobCreate, phaseInstall, c.Request)
@@ -286,7 +286,7 @@ func (t *tx) alterTable(c *alterTable) schemaAnswer {
 			r.Err = err
 			return false
 		}
-		if err, busy := t.viewStands(c.Change.Table); busy || err != nil {
+		if err, busy := t.needsStand(c.Change.Table, base); busy || err != nil {
 			r.Err = err
 			return busy
 		}
@@ -346,6 +346,9 @@ func (t *tx) rekey(c *alterTable) schemaAnswer {
 		default:
 			if err = cmp.Or(t.typesStand(&next, base), t.columnsUnread(base, &next)); err == nil {
 				err, busy = t.relatable(&next)
+			}
+			if err == nil && !busy {
+				err, busy = t.needsStand(&next, base)
 			}
 		}
 		if r.Err = err; busy || err != nil {

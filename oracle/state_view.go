@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -24,6 +25,40 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 		}
 	}
 	return nil, false
+}
+
+// needsStand is viewStands, and the same for what defaults and policies have come to need. base is what the table was; nil: it is new.
+func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
+	base = cmp.Or(base, &catalog.Table{})
+	had := base.Needs()
+	for _, id := range d.Needs() {
+		if slices.Contains(had, id) {
+			continue
+		}
+		if x := t.definitions[id]; x != nil {
+			if x.Sequence == nil || x.Sequence.Owner.Table == 0 {
+				continue
+			}
+			id = x.Sequence.Owner.Table
+		}
+		switch table := t.tableByOID(id); {
+		case table == nil:
+			return errDefinitionChanged(), false
+		case table.Fenced && table.Holder.IsZero(): // a job may be dropping it. A draft that does so would fail.
+			return nil, true
+		}
+	}
+	for i := range d.Security.Policies {
+		for _, n := range d.Security.Policies[i].Names() {
+			table := t.tableByOID(n.Table)
+			if table != nil && table.OID != d.OID && slices.ContainsFunc(n.Used, func(c int) bool {
+				return (c >= len(table.Columns) || table.Columns[c].Dropped) && base.Security.Reader(n.Table, c) == nil
+			}) {
+				return errDefinitionChanged(), false
+			}
+		}
+	}
+	return t.viewStands(d)
 }
 
 // viewless refuses to drop tables that a view reads which stays.

@@ -56,6 +56,8 @@ type Drop struct {
 	// Entries are replaced with it, as by an EntryChange, and Roles as by a RoleChange.
 	Entries []Entry `json:",omitempty"`
 	Roles   []Role  `json:",omitempty"`
+	// Early says that the defaults and policies which need what goes are taken away by later steps of the same draft.
+	Early bool `json:",omitempty"`
 }
 
 // None reports whether nothing is asked for.

@@ -30,6 +30,18 @@ type RowPolicy struct {
 	// was given.
 	Using *Condition `json:"using,omitempty"`
 	Check *Condition `json:"check,omitempty"`
+	// Needs are the tables, sequences and types that these name: see Table.Needs.
+	Needs []object.OID `json:"needs,omitempty"`
+}
+
+// Names are those of both conditions.
+func (p *RowPolicy) Names() (list []NamedTable) {
+	for _, c := range []*Condition{p.Using, p.Check} {
+		if c != nil {
+			list = append(list, c.Names...)
+		}
+	}
+	return list
 }
 
 // Condition is a condition on a row: its text for people, its encoding (expr.Append) for the

@@ -100,6 +100,22 @@ type Column struct {
 type Default struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr"`
+	// Needs are the tables, sequences and types that a default named when it was made: see Table.Needs.
+	Needs []object.OID `json:"needs,omitempty"`
+}
+
+// Needs are the tables, sequences and types that the table's defaults and policies name. The oracle keeps a drop of these from
+// crossing the statement that names them; what older versions have made is not among them.
+func (t *Table) Needs() (list []object.OID) {
+	for i := range t.Columns {
+		if d := t.Columns[i].Default; d != nil {
+			list = append(list, d.Needs...)
+		}
+	}
+	for i := range t.Security.Policies {
+		list = append(list, t.Security.Policies[i].Needs...)
+	}
+	return list
 }
 
 // Check is a CHECK constraint over one row.

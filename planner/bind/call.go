@@ -64,7 +64,7 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if t, ok := typeCalled(e); ok {
 		return b.castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
 	}
-	return b.apply(e, p, b.withSequenceClass(e), func(x []expr.Expr) (expr.Expr, error) {
+	return b.apply(e, p, b.withSequenceClass(e, p), func(x []expr.Expr) (expr.Expr, error) {
 		if e.Name == "pg_typeof" && len(x) == 1 {
 			if domain := b.declaredDomain(e.Args[0], p); domain != nil {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil

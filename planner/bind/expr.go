@@ -31,6 +31,8 @@ type Clause struct {
 	NoQueries *pgerror.Error
 	// KeepsDomains keeps casts to domains that have no conditions: the expression is stored, and they may get some, or be dropped.
 	KeepsDomains bool
+	// Sequences collects the literals by which nextval and its kin name sequences, if it is not nil.
+	Sequences *[]*ast.Literal
 	// once refuses queries that have to be run for each row. Of IN and EXISTS it makes such that have not.
 	once bool
 	// near is a table whose columns can be mistaken for reachable ones.

@@ -191,12 +191,16 @@ func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
 
 // withSequenceClass gives the arguments of a call. In a view or a policy, the literal of nextval('s') and its kin is one
 // of regclass: a text would be looked up in the search path of who calls.
-func (b *Binder) withSequenceClass(e *ast.Call) []ast.Expr {
-	if b.naming == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
+func (b *Binder) withSequenceClass(e *ast.Call, p *Clause) []ast.Expr {
+	if b.naming == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
 		return e.Args
 	}
 	l, ok := e.Args[0].(*ast.Literal)
 	if !ok || l.Kind != ast.String {
+		return e.Args
+	}
+	if p.Sequences != nil {
+		*p.Sequences = append(*p.Sequences, l)
 		return e.Args
 	}
 	class := &ast.Cast{Pos: l.Pos, X: l, Type: ast.TypeName{Pos: l.Pos, Schema: "pg_catalog", Name: "regclass"}}

@@ -307,7 +307,7 @@ func (a *alterer) action(action ast.AlterAction) error {
 
 // finish checks what has to hold of the whole, and fills in the spec.
 func (a *alterer) finish(ctx context.Context) error {
-	a.plan.Definitions.Set = a.definitions
+	a.plan.Definitions.Set, a.plan.Drop.Early = a.definitions, true
 	a.plan.Spec.Base = catalog.TableRef{ID: a.base.ID, Version: a.base.Version, Name: a.base.Name}
 	if !a.changed {
 		a.plan.None = true

@@ -244,6 +244,7 @@ func recast(t *catalog.Table, domains map[object.OID][]catalog.Check) (err error
 		if c := &t.Columns[i]; c.Default != nil && err == nil {
 			value := *c.Default
 			c.Default, rest.Columns[i].Default = &value, nil
+			value.Needs = nil // conditions that go may have named some of them
 			value.Expr, err = recastIn(value.Expr, domains)
 		}
 	}

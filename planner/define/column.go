@@ -226,7 +226,8 @@ func (d *definer) value(c *catalog.Column, con *ast.Constraint) error {
 
 // columnDefault binds a DEFAULT; nil for NULL, which is none unless it overrides that of a domain.
 func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*catalog.Default, error) {
-	p := &bind.Clause{Name: "DEFAULT expressions", KeepsDomains: true, NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
+	p := &bind.Clause{Name: "DEFAULT expressions", KeepsDomains: true, Sequences: &b.namedSequences,
+		NoQueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
 		NoColumns: pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
 		NoParams:  pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
 	x, err := b.Expr(e, p)
@@ -247,7 +248,7 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		return nil, nil
 	}
 	encoded, err := bind.Stored(x)
-	return &catalog.Default{Text: strings.TrimSpace(text), Expr: encoded}, err
+	return &catalog.Default{Text: strings.TrimSpace(text), Expr: encoded, Needs: b.needs(b.usedIn(encoded))}, err
 }
 
 // assigned is a default as a column of a type gets it. Only a constant is converted at once: clients are shown what they have

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -11,13 +12,20 @@ import (
 
 // Statement binds a schema change. Any other statement is bound by bind.Statement.
 func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Plan, error) {
-	b := &binder{bind.New(ctx, c)}
+	b := &binder{Binder: bind.New(ctx, c)}
 	p, err := b.statement(ctx, stmt)
+	if err == nil {
+		err = b.sequencesExist()
+	}
 	return b.Finish(p, err)
 }
 
 // binder binds schema changes. Names are looked up, and queries and expressions bound, as for any statement.
-type binder struct{ *bind.Binder }
+type binder struct {
+	*bind.Binder
+	namedSequences []*ast.Literal        // by the statement's defaults
+	newSequences   []*catalog.Definition // of its columns
+}
 
 func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
 	switch s := stmt.(type) {

@@ -169,15 +169,32 @@ func (u definitionUsers) table(t *catalog.Table) {
 	for i := range t.Indexes {
 		u.add(u.usedIn(storedInIndex(&t.Indexes[i])...), func() dependent { return u.indexDependent(t, &t.Indexes[i]) })
 	}
-	for i, p := range t.Security.Policies {
-		uses := u.usedIn(storedConditions(p.Using, p.Check)...)
-		for _, c := range []*catalog.Condition{p.Using, p.Check} {
-			if c != nil {
-				uses = append(uses, namedIn(c.Uses)...)
-			}
-		}
-		u.add(uses, func() dependent { return u.policyDependent(t, i) })
+	for i := range t.Security.Policies {
+		u.add(u.usedByPolicy(&t.Security.Policies[i]), func() dependent { return u.policyDependent(t, i) })
 	}
+}
+
+// usedByPolicy are the sequences and types that a policy needs, and the tables that it names as regclass.
+func (b *binder) usedByPolicy(p *catalog.RowPolicy) []use {
+	uses := b.usedIn(storedConditions(p.Using, p.Check)...)
+	for _, c := range []*catalog.Condition{p.Using, p.Check} {
+		if c != nil {
+			uses = append(uses, namedIn(c.Uses)...)
+		}
+	}
+	return uses
+}
+
+// needs are the numbers of what is used, as far as it is a table or a definition of this database: a regclass may be any number.
+func (b *binder) needs(uses []use) (list []object.OID) {
+	snap := b.Config.Catalog
+	for _, u := range uses {
+		t, d := snap.TableByOID(u.oid), snap.Definitions[u.oid]
+		if (t != nil && snap.SchemaByID(t.Schema) != nil || d != nil && snap.SchemaByID(d.Schema) != nil) && !slices.Contains(list, u.oid) {
+			list = append(list, u.oid)
+		}
+	}
+	return list
 }
 
 // namedIn are the types that a text of the catalog names, and what it names as regclass.

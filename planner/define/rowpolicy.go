@@ -111,9 +111,16 @@ func (a *alterer) policyRules(p *catalog.RowPolicy, roles []ast.RoleName, using,
 		}
 	}
 	if check != nil {
-		p.Check, err = a.binder.RowCondition(a.table, check)
+		if p.Check, err = a.binder.RowCondition(a.table, check); err != nil {
+			return err
+		}
 	}
-	return err
+	uses := a.binder.usedByPolicy(p)
+	for _, n := range p.Names() {
+		uses = append(uses, use{oid: n.Table})
+	}
+	p.Needs = a.binder.needs(uses)
+	return nil
 }
 
 // alterRowPolicy binds ALTER POLICY ... ON a table.

@@ -2,6 +2,7 @@ package define
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -278,6 +279,7 @@ func sequenceValues(o *ast.SequenceOptions) (map[string]int64, error) {
 // serialSequence is the sequence that a serial or identity column of a table is to get.
 func (d *definer) serialSequence(c *catalog.Column, o *ast.SequenceOptions) (*catalog.Definition, error) {
 	out := &catalog.Definition{Class: catalog.SequenceClass, Schema: d.table.Schema, Name: objectName(d.table.Name, c.Name, "seq"), Sequence: catalog.NewSequence(c.Type)}
+	d.binder.newSequences = append(d.binder.newSequences, out)
 	if o == nil {
 		return out, nil
 	}
@@ -351,6 +353,20 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 		d.definition(seq)
 	}
 	return d.plan("DROP SEQUENCE", s.Cascade)
+}
+
+// sequencesExist refuses defaults that name a sequence which is not there, and which the statement does not make.
+func (b *binder) sequencesExist() error {
+	for _, l := range b.namedSequences {
+		parts, _ := pgcatalog.SplitName(l.Text)
+		if len(parts) > 0 && slices.ContainsFunc(b.newSequences, func(d *catalog.Definition) bool { return d.Name == parts[len(parts)-1] }) {
+			continue
+		}
+		if _, err := expr.ReadLiteral(l.Text, datum.RegClass, b.Config.Format); err != nil {
+			return bind.At(err, l)
+		}
+	}
+	return nil
 }
 
 // numberSequences has the calls in a default know their sequences by number: these may be renamed, and others have other search

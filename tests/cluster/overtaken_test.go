@@ -34,6 +34,12 @@ func TestOvertakenSchemaChange(t *testing.T) {
 		{"ALTER TABLE t DROP CONSTRAINT t_pkey", "CREATE VIEW v AS SELECT a FROM t GROUP BY id", "2BP01"},
 		{"ALTER TABLE t DROP a", policy, "2BP01"},
 		{"ALTER TABLE t ALTER a TYPE text", policy, "0A000"},
+		{"ALTER TABLE t ALTER a SET DEFAULT 1 + nextval('s')", "DROP SEQUENCE s", "42P01"},
+		{"CREATE TABLE w (id int REFERENCES t, x regclass DEFAULT 'u')", "DROP TABLE u", "42P01"},
+		{"CREATE POLICY p ON t USING (a IN (SELECT id FROM u))", "DROP TABLE u", "42P01"},
+		{"CREATE POLICY p ON t USING (a IN (SELECT u.id FROM u))", "ALTER TABLE u DROP id", "42703"},
+		{"DROP TABLE t", policy, "2BP01"},
+		{"DROP TABLE t", "ALTER TABLE u ADD x regclass DEFAULT 't'", "2BP01"},
 	} {
 		for _, begin := range []string{"", "BEGIN"} {
 			harness.MustExec(t, holder, `DROP SCHEMA public CASCADE; CREATE SCHEMA public; CREATE DOMAIN d int; CREATE DOMAIN other int; CREATE SEQUENCE s;
