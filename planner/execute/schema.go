@@ -6,6 +6,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -238,7 +240,7 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 			return err
 		}
 	} else if !a.None {
-		t, err := e.alter(ctx, a.Spec)
+		t, err := e.alter(ctx, whileRefilled(a))
 		if err != nil {
 			return err
 		}
@@ -259,6 +261,26 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 	return e.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices})
 }
 
+// waivesChecks reports whether rows are written anew that may break a condition which is NOT VALID.
+func waivesChecks(a *plan.AlterTable) bool {
+	return a.Refill != nil && slices.ContainsFunc(a.Spec.Table.Checks, func(c catalog.Check) bool { return c.NotValid })
+}
+
+// whileRefilled is the change of a table in which such conditions are true. completeTable brings them back.
+func whileRefilled(a *plan.AlterTable) catalog.Change {
+	change := a.Spec
+	if waivesChecks(a) {
+		t := *change.Table
+		t.Checks, change.Table = slices.Clone(t.Checks), &t
+		for i := range t.Checks {
+			if t.Checks[i].NotValid {
+				t.Checks[i].Expr = expr.Append(nil, expr.NewConst(datum.NewBool(true), datum.Bool))
+			}
+		}
+	}
+	return change
+}
+
 // completeTable does with the rows of a table what its new descriptor wants.
 func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
 	if a.Refill != nil {
@@ -275,8 +297,19 @@ func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *ca
 			return err
 		}
 	}
-	if err := e.build(ctx, a, t); err != nil || len(a.Recheck) == 0 {
+	if err := e.build(ctx, a, t); err != nil {
 		return err
+	}
+	if waivesChecks(a) {
+		now := e.catalog().TableByOID(t.OID)
+		next := *now
+		next.Checks = a.Spec.Table.Checks
+		if _, err := e.alter(ctx, replacing(now, &next)); err != nil {
+			return err
+		}
+	}
+	if len(a.Recheck) == 0 {
+		return nil
 	}
 	return e.recheck(ctx, e.catalog().TableByOID(t.OID), a.Recheck)
 }
