@@ -5,10 +5,13 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // declare is DECLARE. The cursor is a portal whose query begins now: it shows the
@@ -70,6 +73,43 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 	strength := [...]string{"FOR KEY SHARE", "FOR SHARE", "FOR NO KEY UPDATE", "FOR UPDATE"}[d.Query.Locking[0].Strength]
 	return pgerror.New(pgerror.FeatureNotSupported, "DECLARE %s ... %s is not supported", what, strength).
 		WithDetail("%s cursors must be READ ONLY.", kind)
+}
+
+// checkNoCursor refuses to alter, index, empty or drop a table that a cursor of the transaction reads.
+func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
+	var tables []catalog.TableRef
+	switch root := p.Root.(type) {
+	case *plan.Truncate:
+		tables = root.Spec.Tables
+	case *plan.Drop:
+		tables = root.Spec.Tables
+	case *plan.AlterTable:
+		if needsUnused(tree) {
+			tables = []catalog.TableRef{root.Spec.Base}
+		}
+	}
+	for _, ref := range tables {
+		reads := func(t *catalog.Table) bool { return t.ID == ref.ID && !t.IsView() }
+		for _, c := range s.portals {
+			if r := &c.run; r.plan != nil && r.st.cursor && !c.ofSession && slices.ContainsFunc(r.plan.Tables, reads) {
+				return pgerror.New(pgerror.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1), ref.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// needsUnused reports whether a statement that gives a table a new descriptor is refused under a cursor. Names and policies may change.
+func needsUnused(tree ast.Statement) bool {
+	if alter, ok := tree.(*ast.AlterTable); ok {
+		switch alter.Actions[0].(type) {
+		case *ast.RenameTable, *ast.RenameColumn, *ast.RenameConstraint, *ast.SetSchema:
+			return false
+		}
+		return true
+	}
+	_, indexes := tree.(*ast.CreateIndex)
+	return indexes
 }
 
 // closeCursor is CLOSE.

@@ -161,6 +161,9 @@ func (r *running) startOnce(ctx context.Context) error {
 		if err := s.checkUnused(p, r.st.tree); err != nil {
 			return err
 		}
+		if err := s.checkNoCursor(p, r.st.tree); err != nil {
+			return err
+		}
 		if err := s.outrunWrites(ctx, p); err != nil {
 			return err
 		}

@@ -151,6 +151,9 @@ func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 func (s *Session) endTemporary(ctx context.Context) error {
 	if len(s.temporary.dirty) > 0 && s.tx.work != nil {
 		s.fix()
+		if err := s.tx.work.SetConstraints(ctx, nil, false); err != nil { // while the rows are there
+			return err
+		}
 	}
 	var deletes []string
 	for id := range s.temporary.dirty {
