@@ -195,6 +195,8 @@ func (t *Transaction) commitSchema(ctx context.Context) error {
 	alone := t.print.Empty() && t.loads.none() && t.draft.Bytes() <= publishedAlone
 	decision, err := t.draft.Prepare(ctx, alone)
 	switch {
+	case serialization(err): // a statement that is its own transaction is started over
+		return t.fail(err)
 	case err != nil && !alone:
 		return interrupted(ctx, err)
 	case err != nil && ctx.Err() != nil:

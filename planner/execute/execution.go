@@ -148,7 +148,7 @@ func (e *Execution) prepare() {
 func changesMore(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.CreateTable:
-		return !r.Exists && len(r.Spec.Table.ForeignKeys) > 0
+		return !r.Exists && slices.ContainsFunc(r.Spec.Table.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Parent != 0 })
 	case *plan.Drop:
 		return len(r.Altered)+len(r.Reduced)+len(r.Settings) > 0
 	case *plan.ChangeDefinitions:

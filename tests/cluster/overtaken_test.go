@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -166,4 +167,23 @@ func TestClaimInACircle(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestOvertakenAtCommit holds that a statement which is a transaction by itself is started over where others have changed the schema before its commit.
+func TestOvertakenAtCommit(t *testing.T) {
+	node := harness.Start(t, 1).Nodes[0]
+	harness.MustExec(t, harness.Connect(t, node), "CREATE TABLE parent (id int PRIMARY KEY); CREATE TYPE e AS ENUM ('0')")
+	var running sync.WaitGroup
+	for _, format := range []string{"CREATE TABLE t%d_%d (id int REFERENCES parent)", "ALTER TYPE e RENAME VALUE '%d' TO '%d'"} {
+		c := harness.Connect(t, node)
+		running.Go(func() {
+			for i := range 40 {
+				if _, err := c.Exec(t.Context(), fmt.Sprintf(format, i, i+1)); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
 }
