@@ -48,8 +48,7 @@ func (s *Service) unbuilt() map[object.PartitionID][]command.BuildIndex {
 	return all
 }
 
-// buildIndex builds an index in one partition, a part in each entry of the log. Between two it leaves others as
-// much time as the last one took. It reports false where it did not come to the end.
+// buildIndex builds an index in one partition, a part in each entry of the log. It reports false where it did not come to the end.
 func (c *Client) buildIndex(p object.PartitionID, b *command.BuildIndex) bool {
 	for {
 		began := time.Now()
@@ -62,7 +61,7 @@ func (c *Client) buildIndex(p object.PartitionID, b *command.BuildIndex) bool {
 			return true
 		}
 		select {
-		case <-time.After(time.Since(began)):
+		case <-time.After(command.BuildPause * time.Since(began)):
 		case <-c.closing:
 			return false
 		}

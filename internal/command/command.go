@@ -338,6 +338,10 @@ type BuildIndex struct {
 	Index object.OID
 }
 
+// BuildPause is the time between two steps of a BuildIndex, in units of what the last one took. It leaves others more than half of
+// their throughput, although a step costs the stores as much again behind it.
+const BuildPause = 3
+
 func (*Write) body()        {}
 func (*Depart) body()       {}
 func (*Arrive) body()       {}

@@ -52,8 +52,7 @@ func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) er
 	return context.Cause(ctx)
 }
 
-// buildIn builds an index in one partition, step by step. Between two it leaves others as much time as the last
-// one took. Where the partition cannot be reached its next leader goes on.
+// buildIn builds an index in one partition, step by step. Where the partition cannot be reached its next leader goes on.
 func (e *Execution) buildIn(ctx context.Context, p object.PartitionID, b *command.BuildIndex, told *progress) {
 	for {
 		began := time.Now()
@@ -62,7 +61,7 @@ func (e *Execution) buildIn(ctx context.Context, p object.PartitionID, b *comman
 		if ok {
 			told.did(result.Affected)
 		}
-		if err != nil || !ok || len(result.Rest) == 0 || sleep(ctx, time.Since(began)) != nil {
+		if err != nil || !ok || len(result.Rest) == 0 || sleep(ctx, command.BuildPause*time.Since(began)) != nil {
 			return
 		}
 	}
