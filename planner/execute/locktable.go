@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -101,7 +102,7 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 	defer stop()
 	if e.tx != nil {
 		lock := func(ctx context.Context) error { return e.tx.lockRanges(ctx, parts, spans, command.ForUpdate) }
-		if release, err = e.tx.unused(ctx, ids, lock); err != nil {
+		if release, err = e.tx.unused(ctx, ids, parts, lock); err != nil {
 			return nil, err
 		}
 		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
@@ -119,7 +120,7 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := e.x.Begin(TransactionOptions{})
 	var tx *Transaction
-	unclaim, err := claims.unused(ctx, ids, func(ctx context.Context) error {
+	unclaim, err := claims.unused(ctx, ids, parts, func(ctx context.Context) error {
 		for {
 			tx = e.x.Begin(TransactionOptions{})
 			n, err := tx.lockAtOnce(ctx, parts, spans)
@@ -210,11 +211,27 @@ func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
 	}
 }
 
-// unused waits until no other transaction uses tables, has lock lock their rows, and keeps others from them until release is called.
-func (t *Transaction) unused(ctx context.Context, tables []object.TableID, lock func(context.Context) error) (release func(), err error) {
+// unused waits until no other transaction uses tables, has lock lock their rows in parts, and keeps others from them until release is called.
+func (t *Transaction) unused(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
 	tell := t.x.deps.ClaimTables
 	if tell == nil {
 		tell = func(_ context.Context, c tablelocks.Claim) []object.TransactionID { return t.x.ClaimTables(c) }
 	}
-	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, lock)
+	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, func(turn context.Context) error {
+		err := lock(turn)
+		if err != nil && turn.Err() != nil { // a turn may be too short to find out that there is no leader
+			return cmp.Or(t.leadersAnswer(ctx, parts), err)
+		}
+		return err
+	})
+}
+
+// leadersAnswer fails where a partition has no leader that could grant locks. It waits for no lock.
+func (t *Transaction) leadersAnswer(ctx context.Context, parts []object.PartitionID) error {
+	for _, p := range parts {
+		if _, err := t.lockIn(ctx, p, t.lockRequest(command.ForUpdate, command.LockSkips)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
