@@ -46,7 +46,7 @@ type heardClaim struct {
 // Await is called now and then with a transaction that is waited for, and ends the waiting with its error.
 type Await func(context.Context, object.TransactionID) error
 
-// Use notes that a transaction uses tables. It waits where others claim them.
+// Use notes that a transaction uses tables. It waits where others claim them, but not for a claim that waits for it.
 func (u *Locks) Use(ctx context.Context, by object.TransactionID, tables []*catalog.Table, await Await) error {
 	for {
 		claim := u.tryUse(by, tables)
@@ -75,12 +75,13 @@ func (u *Locks) tryUse(by object.TransactionID, tables []*catalog.Table) *heardC
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	used := u.users[by]
+	uses := func(t object.TableID) bool { _, ok := used[t]; return ok }
 	for _, c := range u.claims {
-		if c.By == by || !c.Shuts || !time.Now().Before(c.until) {
+		if c.By == by || !c.Shuts || !time.Now().Before(c.until) || !c.Held && slices.ContainsFunc(c.Tables, uses) {
 			continue
 		}
 		for _, t := range tables {
-			if _, uses := used[t.ID]; !uses && slices.Contains(c.Tables, t.ID) {
+			if !uses(t.ID) && slices.Contains(c.Tables, t.ID) {
 				return c
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -27,5 +28,21 @@ func TestWaitForUnusedTablesEnds(t *testing.T) {
 		if _, err := Exclusive(ctx, object.TransactionID{Node: "this", Sequence: 2}, []object.TableID{7}, tell, await, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("asked %d times: %v", last, err)
 		}
+	}
+}
+
+// TestAwaitedUserPassesClaim: who uses one table of a claim gets the others at once. The turns of several claims may never
+// let him in together, and all of them wait for him.
+func TestAwaitedUserPassesClaim(t *testing.T) {
+	var u Locks
+	user, later := object.TransactionID{Node: "n", Sequence: 1}, object.TransactionID{Node: "n", Sequence: 2}
+	first, second := []*catalog.Table{{ID: 7}}, []*catalog.Table{{ID: 8}}
+	u.Note(user, first)
+	u.Claim(Claim{By: object.TransactionID{Node: "n", Sequence: 3}, Tables: []object.TableID{7, 8}, Shuts: true})
+	if u.tryUse(user, second) != nil {
+		t.Error("a transaction waits for the claim that waits for it")
+	}
+	if u.tryUse(later, second) == nil {
+		t.Error("a later transaction passes the claim")
 	}
 }
