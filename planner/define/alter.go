@@ -50,6 +50,9 @@ func (b *binder) alterTable(ctx context.Context, s *ast.AlterTable) (*plan.Plan,
 	if err := a.refersToItself(); err != nil {
 		return nil, err
 	}
+	if err := a.defaultsStand(); err != nil {
+		return nil, err
+	}
 	if err := a.finish(ctx); err != nil {
 		return nil, err
 	}

@@ -141,6 +141,33 @@ func (a *alterer) dropDefaultsDrawing(column int, cascade bool) ([]dependent, er
 	return list, err
 }
 
+// defaultsStand refuses a new default that names a view or a sequence which the statement drops.
+func (a *alterer) defaultsStand() error {
+	gone := make(map[object.OID]string)
+	for _, ref := range a.plan.Drop.Tables {
+		gone[a.binder.Config.Catalog.Tables[ref.ID].OID] = ref.Name
+	}
+	for _, seq := range a.binder.Config.Catalog.Sequences(a.base) {
+		i := seq.Sequence.Owner.Column - 1
+		if c := &a.table.Columns[i]; c.Dropped || a.base.Columns[i].Identity && !(c.Identity && c.Sequence == seq.OID) {
+			gone[seq.OID] = seq.Name
+		}
+	}
+	for i := 0; i < len(a.table.Columns) && len(gone) > 0; i++ {
+		c := &a.table.Columns[i]
+		needs := []object.OID{c.Sequence}
+		if c.Default != nil && (i >= len(a.base.Columns) || c.Default != a.base.Columns[i].Default) {
+			needs = c.Default.Needs
+		}
+		for _, id := range needs {
+			if name, ok := gone[id]; ok {
+				return pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", name)
+			}
+		}
+	}
+	return nil
+}
+
 // dropExpression makes a generated column one like others.
 func (a *alterer) dropExpression(x *ast.AlterColumn, i int) error {
 	c := &a.table.Columns[i]

@@ -100,7 +100,10 @@ func (d *definer) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int
 			out.Generated.Expr, err = moved(c.Generated.Expr, to)
 		}
 	case l.Defaults:
-		out.Serial, out.Sequence, out.Default = c.Serial, c.Sequence, c.Default
+		out.Serial, out.Sequence = c.Serial, c.Sequence
+		if v := c.Default; v != nil { // what it needed may have gone with a column since
+			out.Default = &catalog.Default{Text: v.Text, Expr: v.Expr, Needs: d.binder.needs(d.binder.usedIn(v.Expr))}
+		}
 	}
 	return out, err
 }

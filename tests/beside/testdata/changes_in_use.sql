@@ -56,6 +56,8 @@ begin;
 alter table unchecked alter b type int using b::int;
 update unchecked set b = 2;
 rollback;
+alter table unchecked drop constraint unchecked_pkey;
+insert into unchecked values (2, 3);
 drop table unchecked;
 
 -- A column goes with a view that a policy of its table reads.
@@ -64,3 +66,21 @@ create view secured_a as select a from secured;
 create policy p on secured using (id in (select a from secured_a));
 alter table secured drop a cascade;
 drop table secured;
+
+-- A default cannot name what its own statement drops.
+create table parting (id serial, n int generated always as identity, a int, b bigint);
+create view parting_a as select a from parting;
+alter table parting alter b set default 'parting_a'::regclass::oid, drop a cascade;
+alter table parting alter b set default nextval('parting_id_seq'), drop id;
+alter table parting add c int default 1 + nextval('parting_id_seq'), drop id;
+alter table parting alter b set default nextval('parting_n_seq'), alter n drop identity;
+alter table parting alter b set default nextval('parting_id_seq'), drop n;
+drop table parting cascade;
+
+-- A table can be copied whose default has named a view that went with a column.
+create table viewed (id int, a int);
+create view viewed_a as select a from viewed;
+create table naming (class regclass default 'viewed_a');
+alter table viewed drop a cascade;
+create table naming_too (like naming including defaults);
+drop table viewed, naming, naming_too;
