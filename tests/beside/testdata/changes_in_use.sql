@@ -70,7 +70,9 @@ drop table secured;
 -- A default cannot name what its own statement drops.
 create table parting (id serial, n int generated always as identity, a int, b bigint);
 create view parting_a as select a from parting;
+set client_min_messages = warning; -- PostgreSQL tells what the drop cascades to before it fails; ssmr drops nothing
 alter table parting alter b set default 'parting_a'::regclass::oid, drop a cascade;
+reset client_min_messages;
 alter table parting alter b set default nextval('parting_id_seq'), drop id;
 alter table parting add c int default 1 + nextval('parting_id_seq'), drop id;
 alter table parting alter b set default nextval('parting_n_seq'), alter n drop identity;
