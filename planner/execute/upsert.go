@@ -26,14 +26,14 @@ func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 		defer e.tx.print.Begin()()
 		e.tx.print.Present()
 	}
-	var returned turnRows
+	var returned []operator.Rows
 	for n, affected := in.n, int64(0); ; {
 		if err := in.writeTurn(ctx, c); err != nil {
 			return err
 		}
 		if affected += e.affected; n.Returning {
 			returned = append(returned, e.rows)
-			e.rows = &returned
+			e.rows = operator.Concat(returned...)
 		}
 		if e.affected, rest = affected, rest[done:]; len(rest) == 0 {
 			return nil
@@ -63,20 +63,6 @@ func (e *Execution) rewritten(row plan.Created) bool {
 	o := e.tx.print.Object(row.ID)
 	return e.tx.print.Rewritten(o) && o.Kind == command.EffectPut
 }
-
-// turnRows are the rows of RETURNING of all turns. They are in memory, and need no Close.
-type turnRows []operator.Rows
-
-func (r *turnRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	for ; len(*r) > 0; *r = (*r)[1:] {
-		if row, ok, err := (*r)[0].Next(ctx); ok || err != nil {
-			return row, ok, err
-		}
-	}
-	return nil, false, nil
-}
-
-func (r *turnRows) Close() { *r = nil }
 
 // upsert carries out an INSERT ... ON CONFLICT DO UPDATE that may give rows other keys, and so take them to other groups. It
 // finds those that are there, updates them as an UPDATE does, and creates the others.

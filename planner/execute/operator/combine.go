@@ -12,6 +12,9 @@ type unionRows struct {
 	inputs []Rows
 }
 
+// Concat gives the rows of one input after the other, and closes them.
+func Concat(inputs ...Rows) Rows { return &unionRows{inputs: inputs} }
+
 // Next implements Rows.
 func (r *unionRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.inputs) > 0 {
@@ -48,7 +51,7 @@ func (r *Runtime) openSetOperation(s *plan.SetOperation) (Rows, error) {
 		e.known = table{run: r, memory: &e.memory, keys: s.Width()}
 		return e, nil
 	}
-	both := &unionRows{inputs: []Rows{left, right}}
+	both := Concat(left, right)
 	if s.All {
 		return both, nil
 	}

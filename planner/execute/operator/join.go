@@ -262,7 +262,7 @@ func (l *allLefts) next(ctx context.Context, r *joinRows) ([]datum.Datum, bool, 
 	}
 	var left Rows = None{}
 	if ok {
-		left = &unionRows{inputs: []Rows{&Kept{Rows: [][]datum.Datum{row}}, r.left}}
+		left = Concat(&Kept{Rows: [][]datum.Datum{row}}, r.left)
 	}
 	return r.spill(ctx, left, right)
 }
