@@ -168,12 +168,8 @@ func (u *Locks) List(node object.NodeID) (list []status.Lock) {
 	return list
 }
 
-// The time that Exclusive gives to lock, at first and at most, and its longest pause.
-const (
-	lockFirst    = time.Second
-	lockMost     = 8 * time.Second
-	longestPause = 100 * time.Millisecond
-)
+// longestPause is that of Exclusive between two tries.
+const longestPause = 100 * time.Millisecond
 
 // errTurnOver ends a call of lock.
 var errTurnOver = errors.New("it is the turn of others")
@@ -182,7 +178,7 @@ var errTurnOver = errors.New("it is the turn of others")
 // called, but for turns in which others go on while one that has come before does not end: that one may be waiting for them.
 // tell tells all nodes of a claim, and returns who uses its tables. Where the context of lock ends, it returns the cause.
 func Exclusive(ctx context.Context, by object.TransactionID, tables []object.TableID, tell func(context.Context, Claim) []object.TransactionID, await Await, lock func(context.Context) error) (release func(), err error) {
-	claim, patience := Claim{By: by, Tables: tables}, lockFirst
+	claim, patience := Claim{By: by, Tables: tables}, locks.TurnFirst
 	over := func() { tell(context.WithoutCancel(ctx), Claim{By: by}) }
 	var turn locks.Turn
 	for n, pause := 1, time.Millisecond; ; n, pause = n+1, min(2*pause, longestPause) {
@@ -203,7 +199,7 @@ func Exclusive(ctx context.Context, by object.TransactionID, tables []object.Tab
 			}
 			if errors.Is(err, errTurnOver) {
 				over()
-				err, patience, pause = nil, min(2*patience, lockMost), longestPause
+				err, patience, pause = nil, min(2*patience, locks.TurnMost), longestPause
 			}
 		} else if n%8 == 0 && len(users) > 0 { // after 0.1 s, and then nearly each second
 			err = await(ctx, users[n/8%len(users)])
