@@ -177,8 +177,8 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 // for each few transactions would take a tenth of their time.
 const garbagePercent = 200
 
-// hugeBytes bounds the part of the heap that has huge pages, as half of its limit does: the system may fill up again what the
-// runtime has given back of them, and where the heap comes near its limit that half is in use anyway.
+// hugeBytes is the most of the heap that has huge pages. Nor is that more than half of the heap's limit: the system may fill up
+// again what the runtime has given back of huge pages, and near the limit the first half is in use anyway.
 const hugeBytes = 512 << 20
 
 // limitHeap has the garbage collector work seldom, and harder near limits.memory. GOGC and a smaller GOMEMLIMIT
