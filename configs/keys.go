@@ -51,8 +51,10 @@ var keys = []key{
 	{"database", "", "name of the first database, which clients have to connect to; empty: it goes by every name that no other one has", "a name, or empty",
 		func(c *Config, raw any) error { return setOptionalText(&c.Database, raw) },
 		func(c *Config) string { return strconv.Quote(c.Database) }},
-	{"isolation", "serializable", "isolation level of transactions that ask for none", "serializable or read committed",
-		func(c *Config, raw any) error { return setChoice(&c.Isolation, raw, "serializable", "read committed") },
+	{"isolation", "read committed", "isolation level of transactions that ask for none", "read committed, serializable, repeatable read or read uncommitted",
+		func(c *Config, raw any) error {
+			return setChoice(&c.Isolation, raw, "read committed", "serializable", "repeatable read", "read uncommitted")
+		},
 		func(c *Config) string { return c.Isolation }},
 
 	{"cluster.name", "ssmr", "name of the cluster; nodes of another one are turned away", "a name of letters, digits, '-' and '_', up to 63 long",

@@ -8,7 +8,7 @@ data-dir: ./ssmr-data
 listen: 127.0.0.1:5433        # PostgreSQL protocol
 partitions: 4                 # only read when the database is new, as is:
 groups: 0                     # Raft groups that they share; 0: as few as can be
-isolation: serializable       # or read committed, for applications that do not begin transactions again
+isolation: read committed     # or serializable, if your applications retry transactions after 40001
 
 access:                       # who may enter, as in pg_hba.conf; the first rule that fits decides
   - host all all localhost trust

@@ -103,7 +103,7 @@ func TestReadCommittedIsNotStarved(t *testing.T) {
 		for _, form := range []string{"%s", "BEGIN; SELECT FROM queue FOR SHARE; %s; COMMIT"} {
 			j := newJobs(t, "READ COMMITTED")
 			x, y := j.connect(), j.connect()
-			x.do(t, "ALTER TABLE job ADD code int UNIQUE; SET default_transaction_isolation = 'read committed'")
+			x.do(t, "ALTER TABLE job ADD code int UNIQUE")
 			y.do(t, "SET lock_timeout = '10ms'")
 			var busy sync.Mutex
 			last := 6 // guarded by busy

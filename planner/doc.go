@@ -35,12 +35,12 @@
 // or ROLLBACK TO. What was written since is dropped at once, and locks are given up
 // at once where there is no savepoint.
 //
-// Every transaction is strictly serializable but those that ask for READ COMMITTED (or have
-// it by default_transaction_isolation): each of their statements sees the newest state at one
-// instant, and nothing that they have read is checked later. REPEATABLE READ is serializable.
-// SHOW transaction_isolation says what is given. BEGIN sends nothing: reads are
+// The default isolation level is READ COMMITTED: each statement sees the newest state at one
+// instant, and the rows that it has read are not validated later. READ UNCOMMITTED is the same.
+// SERIALIZABLE and REPEATABLE READ transactions are strictly serializable. SHOW
+// transaction_isolation returns the level that was asked for. BEGIN sends nothing: serializable reads are
 // noted, writes are kept in this session, and COMMIT is one command that checks and
-// writes (package execute). A READ ONLY transaction reads one snapshot instead, and meets no
+// writes (package execute). A serializable READ ONLY transaction reads one snapshot instead, and meets no
 // conflicts. SELECT ... FOR UPDATE locks at once; a session that ends, for whatever
 // reason, gives up its locks.
 //

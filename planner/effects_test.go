@@ -46,7 +46,7 @@ func withAdvisoryLocks(t *testing.T, w *memory.World) (main, other *client) {
 		t.Fatal(err)
 	}
 	t.Cleanup(locks.Close)
-	b := newBackend(t, w, Config{})
+	b := newBackend(t, w, serializable)
 	b.deps.Locks = locks
 	main, other = connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 0), (3, 0)")
@@ -127,7 +127,7 @@ func TestRestartAdvisoryLocks(t *testing.T) {
 func TestRestartUnlocksOnce(t *testing.T) {
 	w := memory.New(1)
 	main, _ := withAdvisoryLocks(t, w)
-	other := connect(t, newBackend(t, w, Config{}), nil) // of another node, which does not wait for the statement
+	other := connect(t, newBackend(t, w, serializable), nil) // of another node, which does not wait for the statement
 	main.do(t, "SELECT pg_advisory_lock(5), pg_advisory_lock(5)")
 	var reads atomic.Int32
 	w.SetHook(func(step string, _ object.PartitionID) error {
@@ -151,7 +151,7 @@ func TestRestartNotifies(t *testing.T) {
 	defer channels.Close()
 	for _, changes := range []int{1, 2} { // the second one has the transaction executed again
 		w := memory.New(1)
-		b := newBackend(t, w, Config{})
+		b := newBackend(t, w, serializable)
 		b.deps.Channels = channels
 		main, other := connect(t, b, nil), connect(t, b, nil)
 		listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
@@ -193,7 +193,7 @@ func (n *signalCount) Signal(context.Context, uint32, bool) (bool, error) {
 func TestReplayRepeatsNoEffect(t *testing.T) {
 	for _, call := range []string{"pg_cancel_backend(9)", "pg_terminate_backend(9)", "pg_stat_statements_reset()"} {
 		for _, when := range []string{"n >= 0", "n > 0"} {
-			b, signals := newBackend(t, memory.New(1), Config{}), new(signalCount)
+			b, signals := newBackend(t, memory.New(1), serializable), new(signalCount)
 			b.deps.Peers = signals
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			other.do(t, "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
@@ -216,7 +216,7 @@ func TestRestartSeesSessionAsItWas(t *testing.T) {
 		"lastval() + 0 * nextval('another')",
 	} {
 		w := memory.New(1)
-		b := newBackend(t, w, Config{})
+		b := newBackend(t, w, serializable)
 		main, other := connect(t, b, nil), connect(t, b, nil)
 		other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1); CREATE SEQUENCE s; CREATE SEQUENCE another START 5")
 		main.do(t, "SET my.n = 0; SELECT nextval('s')")
@@ -231,7 +231,7 @@ func TestRestartSeesSessionAsItWas(t *testing.T) {
 // TestRestartSignalsOnce holds that a statement which is started over does not repeat a signal: it would hit the next statement.
 func TestRestartSignalsOnce(t *testing.T) {
 	w := memory.New(1)
-	b, signals := newBackend(t, w, Config{}), new(signalCount)
+	b, signals := newBackend(t, w, serializable), new(signalCount)
 	b.deps.Peers = signals
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)")

@@ -34,7 +34,7 @@ func withJobs(t *testing.T, test func(j *jobs)) {
 
 func newJobs(t *testing.T, level string) *jobs {
 	j := &jobs{T: t, world: memory.New(3), begin: "BEGIN ISOLATION LEVEL " + level}
-	j.backend = newBackend(t, j.world, Config{})
+	j.backend = newBackend(t, j.world, atLevel(level))
 	j.connect().do(t, `CREATE TABLE queue (id int PRIMARY KEY, open bool); INSERT INTO queue VALUES (0, true), (1, false);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, n int); INSERT INTO job SELECT g, g % 2, 0 FROM generate_series(1, 6) g`)
 	return j

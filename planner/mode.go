@@ -121,10 +121,7 @@ func (s *Session) mode(key string) string {
 	case "transaction_deferrable":
 		return onOff(deferrable)
 	}
-	if readsCommitted(isolation) {
-		return isolation
-	}
-	return "serializable"
+	return isolation
 }
 
 func onOff(b bool) string {

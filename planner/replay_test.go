@@ -60,7 +60,7 @@ func TestReplay(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := memory.New(3)
 			// Another node's: it does not hear that the transaction uses a table, and changes the schema.
-			main, other := connect(t, newBackend(t, w, Config{}), nil), connect(t, newBackend(t, w, Config{}), nil)
+			main, other := connect(t, newBackend(t, w, serializable), nil), connect(t, newBackend(t, w, serializable), nil)
 			other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 			other.do(t, "INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
 			left, busy := c.interfere, false
@@ -97,7 +97,7 @@ func TestReplay(t *testing.T) {
 // before.
 func TestReplayPage(t *testing.T) {
 	w := memory.New(3)
-	b := newBackend(t, w, Config{})
+	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
 	for at := int32(1); ; at++ {
@@ -122,7 +122,7 @@ func TestReplayPage(t *testing.T) {
 // TestReplayStatement has a statement of an implicit transaction find the conflict.
 func TestReplayStatement(t *testing.T) {
 	w := memory.New(3)
-	b := newBackend(t, w, Config{})
+	b := newBackend(t, w, serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 	other.do(t, "INSERT INTO t SELECT g, 0 FROM generate_series(1, 5) AS g")
@@ -139,10 +139,12 @@ func TestReplayStatement(t *testing.T) {
 
 // TestReplayCounts has sessions increment counters, several in a pipeline: what was
 // told to have been done is done, once.
-func TestReplayCounts(t *testing.T) {
+func TestReplayCounts(t *testing.T) { atEachLevel(t, testReplayCounts) }
+
+func testReplayCounts(t *testing.T, cfg Config) {
 	const clients, rounds = 4, 50
 	w := memory.New(3)
-	b := newBackend(t, w, Config{})
+	b := newBackend(t, w, cfg)
 	setup := connect(t, b, nil)
 	setup.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int)")
 	setup.do(t, "INSERT INTO t SELECT g, 0 FROM generate_series(1, 6) AS g")
@@ -176,7 +178,7 @@ func TestReplayCounts(t *testing.T) {
 
 // TestReplayComparesDetails holds that a transaction does not go on where its error would be about another key than its client was told.
 func TestReplayComparesDetails(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, memory.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	_ = main.query(t.Context(), "BEGIN; SAVEPOINT a; INSERT INTO t VALUES (1), (2)")
@@ -201,7 +203,7 @@ func TestReplayNotifies(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer channels.Close()
-	b := newBackend(t, memory.New(3), Config{})
+	b := newBackend(t, memory.New(3), serializable)
 	b.deps.Channels = channels
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	listener := channels.Open(1, main.s.(*Session).database, nil, func() {})
@@ -223,7 +225,7 @@ func TestReplayNotifies(t *testing.T) {
 func TestReplayCallsNothingThatLasts(t *testing.T) {
 	for _, call := range []string{"setval('s', 50 + n)", "set_config('my.n', n::text, false)", "currval('s')", "pg_advisory_unlock_all()"} {
 		t.Run(call, func(t *testing.T) {
-			b := newBackend(t, memory.New(1), Config{})
+			b := newBackend(t, memory.New(1), serializable)
 			main, other := connect(t, b, nil), connect(t, b, nil)
 			main.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0); CREATE SEQUENCE s")
 			main.do(t, "SELECT nextval('s')")
@@ -241,7 +243,7 @@ func TestReplayCallsNothingThatLasts(t *testing.T) {
 
 // TestReplayKeepsLastValue holds that lastval is what the client was told last, though an earlier statement has drawn again.
 func TestReplayKeepsLastValue(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, memory.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t VALUES (0, 0)")
 	main.do(t, "BEGIN; SELECT n FROM t WHERE id = 0 AND _revision > 0; INSERT INTO t (n) VALUES (0)")
@@ -255,7 +257,7 @@ func TestReplayKeepsLastValue(t *testing.T) {
 
 // TestReplayComparesSharedOrder holds that the order of rows counts where a query of WITH gives it.
 func TestReplayComparesSharedOrder(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, memory.New(1), serializable)
 	main, other := connect(t, b, nil), connect(t, b, nil)
 	other.do(t, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 2), (3, 0)")
 	main.do(t, "BEGIN; WITH s AS MATERIALIZED (SELECT id FROM t WHERE id < 3 ORDER BY n) SELECT id FROM s; UPDATE t SET n = 1 WHERE id = 3")

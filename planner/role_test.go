@@ -95,7 +95,7 @@ func TestDatabaseByItsName(t *testing.T) {
 
 // A conflict names a key only to those who may read all keys.
 func TestConflictsNameNoKeysToStrangers(t *testing.T) {
-	b := newBackend(t, memory.New(1), Config{})
+	b := newBackend(t, memory.New(1), serializable)
 	owner := connect(t, b, nil)
 	owner.do(t, "CREATE USER eve; CREATE USER ada BYPASSRLS; CREATE TABLE t (a int PRIMARY KEY, n int); GRANT ALL ON t TO eve, ada")
 	owner.do(t, "INSERT INTO t VALUES (1, 0), (4711, 0); ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")

@@ -169,7 +169,9 @@ func (r *running) startOnce(ctx context.Context) error {
 		}
 	}
 	if readsCommitted(s.tx.isolation) && p.ReadsAndWrites() {
-		s.join() // alone it would be serializable, and others could starve it
+		copied := *settings
+		copied.ReadCommitted = true
+		settings = &copied
 	}
 	s.effects = &r.effects
 	x, joined, err := s.execute(ctx, p, params, settings)

@@ -47,6 +47,21 @@ func newBackend(t testing.TB, w *memory.World, cfg Config) *Backend {
 	return b
 }
 
+// atLevel returns a configuration whose sessions have the given default isolation level.
+func atLevel(level string) Config {
+	return Config{Settings: map[string]string{"default_transaction_isolation": level}}
+}
+
+// serializable is the configuration for tests of read sets, conflicts and replays.
+var serializable = atLevel("serializable")
+
+// atEachLevel runs a test at both isolation levels that behave differently.
+func atEachLevel(t *testing.T, test func(*testing.T, Config)) {
+	for _, level := range []string{"read committed", "serializable"} {
+		t.Run(level, func(t *testing.T) { test(t, atLevel(level)) })
+	}
+}
+
 // recorder is a client: it writes down what it is told.
 type recorder struct {
 	out    strings.Builder

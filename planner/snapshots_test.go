@@ -31,8 +31,8 @@ func TestExportedSnapshot(t *testing.T) {
 		begin + "SET TRANSACTION SNAPSHOT '" + id + "'":                                "22023",
 		begin + "SELECT n FROM t WHERE id = 1; SET TRANSACTION SNAPSHOT 'x'":           "25001",
 		"BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET TRANSACTION SNAPSHOT 'x'": "0A000",
-		"BEGIN; SET TRANSACTION SNAPSHOT 'x'":                                          "0A000",
-		"BEGIN; SELECT pg_export_snapshot()":                                           "0A000",
+		"BEGIN ISOLATION LEVEL SERIALIZABLE; SET TRANSACTION SNAPSHOT 'x'":             "0A000",
+		"BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT pg_export_snapshot()":              "0A000",
 		begin + "SAVEPOINT a; SELECT pg_export_snapshot()":                             "25001",
 	} {
 		if e := pgerror.As(other.query(context.Background(), sql)); e == nil || e.Code != code {

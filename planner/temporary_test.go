@@ -65,7 +65,7 @@ func TestReadOnlyWritesTemporaryTables(t *testing.T) {
 	}{
 		{reader, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1), (2, 1)"},
 		{reader, "CREATE TEMP TABLE noted (id int PRIMARY KEY, n int)"},
-		{reader, "BEGIN READ ONLY"},
+		{reader, "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"},
 		{reader, "INSERT INTO noted SELECT id, n FROM t"},
 		{writer, "UPDATE t SET n = 2"},
 		{reader, "INSERT INTO noted SELECT id + 10, n FROM t"},

@@ -13,7 +13,7 @@ import (
 // of them fails, though savepoints have taken both errors back (invariant 3).
 func TestWriteSkewByErrors(t *testing.T) {
 	for _, told := range []string{"SELECT 1 / v FROM op WHERE id = %", "INSERT INTO op VALUES (%, 1)"} {
-		b := newBackend(t, memory.New(3), Config{})
+		b := newBackend(t, memory.New(3), serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int); INSERT INTO op VALUES (1, 0), (2, 0)")
 		on := func(id byte) string {
@@ -45,7 +45,7 @@ func TestWriteSkewByErrors(t *testing.T) {
 func TestErrorOfImplicitTransaction(t *testing.T) {
 	for _, begin := range []string{"", "BEGIN; "} {
 		w := memory.New(3)
-		b := newBackend(t, w, Config{})
+		b := newBackend(t, w, serializable)
 		x, y := connect(t, b, nil), connect(t, b, nil)
 		x.do(t, "CREATE TABLE op (id int PRIMARY KEY, v int CHECK (v >= 0)); INSERT INTO op VALUES (6, 50), (7, 50)")
 		w.SetHook(func(step string, _ object.PartitionID) error {

@@ -233,13 +233,15 @@ func TestManySavepoints(t *testing.T) {
 // TestBank has sessions move money between accounts, in transactions of several
 // statements with errors, savepoints and schema changes between: the sum stays, in
 // every read.
-func TestBank(t *testing.T) {
+func TestBank(t *testing.T) { atEachLevel(t, testBank) }
+
+func testBank(t *testing.T, cfg Config) {
 	const accounts, clients, rounds = 12, 4, 60
 	w := memory.New(3)
 	w.Choose = func(r execute.PlaceRequest) ([]object.PartitionID, error) {
 		return make([]object.PartitionID, len(r.Rows)), nil
 	}
-	b := newBackend(t, w, Config{})
+	b := newBackend(t, w, cfg)
 	setup := connect(t, b, nil)
 	setup.do(t, "CREATE TABLE bank (id int PRIMARY KEY, n int NOT NULL CHECK (n >= 0))")
 	setup.do(t, fmt.Sprintf("INSERT INTO bank SELECT g, 100 FROM generate_series(1, %d) AS g", accounts))

@@ -177,23 +177,20 @@ func errSchemaChanged() *pgerror.Error {
 		WithDetail("The statement changed nothing.").WithHint("Try again.")
 }
 
-const (
-	retryHint    = "The transaction might succeed if retried."
-	conflictHint = retryHint + " For an application that does not retry: ALTER DATABASE ... SET default_transaction_isolation = 'read committed'."
-)
+const retryHint = "The transaction might succeed if retried."
 
 // errConflict is the error of a transaction that has read what has changed since.
 func errConflict(t *catalog.Table, c *command.Conflict) *pgerror.Error {
 	if t == nil {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change").
-			WithDetail("The transaction did not take effect.").WithHint(conflictHint)
+			WithDetail("The transaction did not take effect.").WithHint(retryHint)
 	}
 	if c.ID == "" {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of rows of table %q", t.Name).
-			WithDetail("Rows that the transaction has read, or looked for, are not what they were. It did not take effect.").WithHint(conflictHint)
+			WithDetail("Rows that the transaction has read, or looked for, are not what they were. It did not take effect.").WithHint(retryHint)
 	}
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of key (%s) of table %q", plan.KeyOrHex(t, c.ID), t.Name).
-		WithDetail("The transaction did not take effect.").WithHint(conflictHint)
+		WithDetail("The transaction did not take effect.").WithHint(retryHint)
 }
 
 func errTableChanged(name string) *pgerror.Error {

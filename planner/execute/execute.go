@@ -175,6 +175,9 @@ type Settings struct {
 	LockTimeout time.Duration
 	// Restarts is how often the statement, or its transaction, was started over.
 	Restarts int
+	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement writes or locks
+	// rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements are linearizable at every level.
+	ReadCommitted bool
 	// MoveRate bounds MOVE to that many objects a second; 0 means no bound.
 	MoveRate int64
 	// Hint is what placement policies are told.

@@ -91,6 +91,14 @@ func (e *Execution) start(ctx context.Context) error {
 	if err := e.permitted(ctx); err != nil {
 		return err
 	}
+	if e.tx == nil && e.settings.ReadCommitted && e.plan.ReadsAndWrites() {
+		return e.aloneReadCommitted(ctx)
+	}
+	return e.dispatch(ctx)
+}
+
+// dispatch enters the statement's transaction, if it has one, and executes or opens the statement.
+func (e *Execution) dispatch(ctx context.Context) error {
 	if e.tx != nil {
 		if err := e.tx.enter(ctx, e.plan, e.settings); err != nil {
 			return err
@@ -194,6 +202,27 @@ func (e *Execution) alone(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
+	return e.commitAlone(ctx)
+}
+
+// aloneReadCommitted executes a statement as a READ COMMITTED transaction of its own. Unlike alone, it does not validate the rows
+// that the statement only read, so concurrent writers cannot starve it. If it loses its locks or is chosen as the victim of a
+// deadlock, it is restarted, because the client has seen nothing of it yet.
+func (e *Execution) aloneReadCommitted(ctx context.Context) error {
+	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
+	defer e.endAlone()
+	err := e.dispatch(ctx)
+	if err == nil {
+		err = e.commitAlone(ctx)
+	}
+	if e.tx.failed != nil {
+		err = restarts(err)
+	}
+	return withoutLocks(err)
+}
+
+// commitAlone computes the remaining rows of a statement that is a transaction of its own, and commits that transaction.
+func (e *Execution) commitAlone(ctx context.Context) error {
 	if _, query := e.plan.Root.(*plan.Query); query && !e.plan.Changes() {
 		kept, err := e.run.Gather(ctx, e.rows)
 		if err != nil {

@@ -80,7 +80,7 @@ var byKey = index([]Setting{
 	{Name: "default_tablespace", About: "Sets the default tablespace to create tables and indexes in."},
 	{Name: "default_text_search_config", Boot: "pg_catalog.english", About: "Sets default text search configuration."},
 	{Name: "default_transaction_deferrable", kind: boolSetting, Boot: "off", About: "Sets the default deferrable status of new transactions."},
-	{Name: "default_transaction_isolation", kind: enumSetting, Boot: "serializable", options: isolations, About: "Sets the transaction isolation level of each new transaction."},
+	{Name: "default_transaction_isolation", kind: enumSetting, Boot: "read committed", options: isolations, About: "Sets the transaction isolation level of each new transaction."},
 	{Name: "default_transaction_read_only", kind: boolSetting, Report: true, Boot: "off", About: "Sets the default read-only status of new transactions."},
 	{Name: "default_with_oids", kind: boolSetting, Boot: "off", only: "off", About: "Tables have no OIDs; old dumps say so."},
 	{Name: "enable_hashjoin", kind: boolSetting, Boot: "on", About: "Lets tables be joined by hash tables."},

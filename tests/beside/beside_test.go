@@ -173,10 +173,6 @@ func same(t *testing.T, ours, theirs *pgconn.PgConn, sql string) {
 	}
 }
 
-// isolation is the default of both systems' sessions; their own ones differ, and with them what
-// SET TRANSACTION accepts after a query.
-const isolation = "-c default_transaction_isolation=serializable"
-
 func dial(t *testing.T, dsn string) *pgconn.PgConn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -185,7 +181,6 @@ func dial(t *testing.T, dsn string) *pgconn.PgConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.RuntimeParams["options"] = isolation
 	conn, err := pgconn.ConnectConfig(ctx, &cfg.Config)
 	if err != nil {
 		t.Fatal(err)
@@ -245,7 +240,7 @@ func psqlPrintsTheSame(t *testing.T, patterns ...string) {
 func psql(t *testing.T, dsn, file string) string {
 	t.Helper()
 	cmd := exec.Command("psql", "-X", "-a", "-v", "VERBOSITY=sqlstate", "-f", file, dsn)
-	cmd.Env = append(os.Environ(), "PGOPTIONS="+isolation+" -c ssmr.show_placement=off") // PostgreSQL has no such footer
+	cmd.Env = append(os.Environ(), "PGOPTIONS=-c ssmr.show_placement=off") // PostgreSQL has no such footer
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("psql: %v\n%s", err, out)

@@ -65,6 +65,8 @@ func TestRandomQueriesAgree(t *testing.T) {
 	}
 }
 
+const beginSerializable = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+
 // agree sends a query with each method of joins, to all sites, and counts what the plans have in them.
 func agree(t *testing.T, sites []*site, g *generator, r *rand.Rand, planned map[string]int) {
 	q := g.statement()
@@ -72,7 +74,7 @@ func agree(t *testing.T, sites []*site, g *generator, r *rand.Rand, planned map[
 	want := plain()
 	for method := range joinMethods {
 		for _, s := range sites {
-			for _, begin := range []string{"", []string{"BEGIN", "BEGIN READ ONLY", "BEGIN ISOLATION LEVEL READ COMMITTED"}[r.IntN(3)]} {
+			for _, begin := range []string{"", []string{beginSerializable, beginSerializable + " READ ONLY", "BEGIN"}[r.IntN(3)]} {
 				other := func() string { return s.rows(t, method, begin, q.String()) }
 				if got := other(); got != want {
 					shrink(q, func() bool { return other() != plain() })
@@ -110,7 +112,7 @@ func (s *site) rows(t *testing.T, method int, begin, sql string) string {
 		return rowsOf(t, s.conn, sql)
 	}
 	rows := within()
-	if begin == "BEGIN" && strings.HasPrefix(rows, "ERROR 40001") { // an object has left a range that it had read
+	if begin == beginSerializable && strings.HasPrefix(rows, "ERROR 40001") { // an object has left a range that it had read
 		s.moving.Lock()
 		defer s.moving.Unlock()
 		return within()

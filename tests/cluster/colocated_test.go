@@ -101,7 +101,7 @@ func joinColocated(t *testing.T, partitions int, r *rand.Rand) {
 func compareJoined(t *testing.T, conn *pgx.Conn, query string, tenant int) int {
 	t.Helper()
 	if tenant > 0 {
-		harness.MustExec(t, conn, "BEGIN")
+		harness.MustExec(t, conn, "BEGIN ISOLATION LEVEL "+[]string{"READ COMMITTED", "SERIALIZABLE"}[tenant%2])
 		defer harness.MustExec(t, conn, "ROLLBACK")
 		for _, name := range []string{"purchase", "plain_purchase"} {
 			harness.MustExec(t, conn, fmt.Sprintf("UPDATE %s SET customer = 2, n = NULL WHERE tenant = %d AND id < 9", name, tenant))

@@ -27,7 +27,7 @@ func TestAbsentRowsAreOfOneState(t *testing.T) {
 			for owner := 1; owner <= 3; owner++ {
 				exec("MOVE GROUP owners WHERE owner = %d TO PARTITION %[1]d", owner)
 			}
-			harness.MustExec(t, reader, "BEGIN")
+			harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE")
 			for _, where := range []string{"owner = 1 AND id = 1", "owner = 2 AND id = 1", "owner = 1 AND id = 7"} {
 				harness.MustExec(t, reader, "SELECT FROM placed WHERE "+where)
 			}
@@ -62,7 +62,7 @@ func TestSchemaIsOfOneState(t *testing.T) {
 		exec(fmt.Sprintf("MOVE seen WHERE id = 2 TO PARTITION %d", home))
 
 		exec("BEGIN; " + change + "; SELECT count(*) FROM other")
-		harness.MustExec(t, reader, "BEGIN")
+		harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE")
 		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 1")
 		harness.MustExec(t, reader, "SELECT n FROM seen WHERE id = 2")
 		exec("UPDATE seen SET n = 1 WHERE id = 1; COMMIT")
@@ -84,7 +84,7 @@ func TestStrongerLockIsOfOneState(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		harness.MustExec(t, other, fmt.Sprintf("MOVE seen WHERE id = %d TO PARTITION %[1]d", id))
 	}
-	harness.MustExec(t, reader, "BEGIN; SELECT n FROM seen WHERE id = 1 FOR KEY SHARE; SAVEPOINT s")
+	harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM seen WHERE id = 1 FOR KEY SHARE; SAVEPOINT s")
 	harness.MustExec(t, other, "BEGIN; UPDATE seen SET n = 1 WHERE id IN (1, 2); COMMIT")
 	harness.MustExec(t, other, "BEGIN; SELECT FROM seen WHERE id = 3 FOR UPDATE")
 	_, err := reader.Exec(harness.Bounded(t), "SELECT FROM seen WHERE id IN (1, 3) FOR UPDATE NOWAIT")
@@ -104,7 +104,7 @@ func TestLateReadOnlyIsOfOneState(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0)")
-	harness.MustExec(t, reader, "BEGIN; DECLARE c CURSOR FOR VALUES (7), (7) UNION ALL SELECT n FROM seen WHERE id = 2")
+	harness.MustExec(t, reader, "BEGIN ISOLATION LEVEL SERIALIZABLE; DECLARE c CURSOR FOR VALUES (7), (7) UNION ALL SELECT n FROM seen WHERE id = 2")
 	harness.MustExec(t, reader, "SET TRANSACTION READ ONLY")
 	var first, second int
 	if err := reader.QueryRow(harness.Bounded(t), "SELECT n FROM seen WHERE id = 1").Scan(&first); err != nil {

@@ -120,7 +120,7 @@ func (w *witness) move(conn *pgconn.PgConn, rnd *rand.Rand) {
 func (w *witness) read(conn *pgconn.PgConn, rnd *rand.Rand) {
 	began := w.committed.Load()
 	r := &prober{witness: w, conn: conn, rnd: rnd, locks: rnd.IntN(6) == 0}
-	_, err := w.query(conn, "BEGIN")
+	_, err := w.query(conn, "BEGIN ISOLATION LEVEL SERIALIZABLE")
 	for n := 0; n < 8 && err == nil; n++ {
 		if err = r.probe(); err != nil {
 			break

@@ -22,7 +22,7 @@ var (
 	writers = flag.Int("writers", 16, "clients that write meanwhile")
 )
 
-// TestReadOnlyBesideWriters: a READ ONLY transaction that reads everything again and again beside
+// TestReadOnlyBesideWriters: a REPEATABLE READ, READ ONLY transaction, as pg_dump uses, that reads everything again and again beside
 // clients that write never fails, and sees one instant: that before its first statement.
 func TestReadOnlyBesideWriters(t *testing.T) {
 	const accounts, each = 300, 100
@@ -50,7 +50,7 @@ func TestReadOnlyBesideWriters(t *testing.T) {
 
 	seen, before := 0, transfers.Load()
 	var first, now string
-	tx, err := reader.BeginTx(harness.Bounded(t), pgx.TxOptions{AccessMode: pgx.ReadOnly})
+	tx, err := reader.BeginTx(harness.Bounded(t), pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -151,9 +151,16 @@ func (o *operation) undone(ctx context.Context, f func() error) error {
 	return err
 }
 
+// The statements that begin transactions. Each names its isolation level, so that no traffic depends on the server's default.
+const (
+	beginReadCommitted = "BEGIN ISOLATION LEVEL READ COMMITTED"
+	beginSerializable  = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+	beginSnapshot      = beginSerializable + " READ ONLY"
+)
+
 // transaction runs f between BEGIN and COMMIT. Where f fails nothing takes effect.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {
-	o.begun, o.committed = true, strings.Contains(begin, "READ COMMITTED")
+	o.begun, o.committed = true, begin == beginReadCommitted
 	if _, err := o.conn.Exec(ctx, begin); err != nil {
 		return undone{err}
 	}

@@ -18,9 +18,8 @@ type cycles struct {
 	keys           int64 // that are in use at once
 	ops            int64 // transactions that are begun before new keys are taken
 	access         accesses
-	// isolation is the level that transactions ask for; empty: none. level is what they get.
-	isolation string
-	level     checker.Level
+	// level is the isolation level that the transactions ask for and are checked against.
+	level checker.Level
 
 	rec   *checker.Recorder
 	begun atomic.Int64
@@ -53,9 +52,9 @@ func (t *cycles) step(c *client) {
 	if !c.transactions {
 		size = 1
 	}
-	begin := "BEGIN"
-	if t.isolation != "" {
-		begin += " ISOLATION LEVEL " + t.isolation
+	begin := beginSerializable
+	if t.level == checker.ReadCommitted {
+		begin = beginReadCommitted
 	}
 	body := func(ctx context.Context, o *operation) error {
 		for range size {

@@ -26,7 +26,7 @@ func newLists() *cycles { return listsIn("append", "list") }
 
 func newCommitted() *cycles {
 	t := listsIn("committed", "committed")
-	t.isolation, t.level = "READ COMMITTED", checker.ReadCommitted
+	t.level = checker.ReadCommitted
 	return t
 }
 

@@ -79,12 +79,12 @@ func (b *bank) step(c *client) {
 		case 2:
 			return t.inSteps(ctx, o, " FOR UPDATE")
 		case 3:
-			return t.relative(ctx, o, "SERIALIZABLE", 0)
+			return t.relative(ctx, o, beginSerializable, 0)
 		}
 		if c.rnd.IntN(bankSlow) == 0 {
-			return t.relative(ctx, o, "READ COMMITTED", bankPause)
+			return t.relative(ctx, o, beginReadCommitted, bankPause)
 		}
-		return t.relative(ctx, o, "READ COMMITTED", 0)
+		return t.relative(ctx, o, beginReadCommitted, 0)
 	})
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -103,7 +103,7 @@ func (t *bankTransfer) atOnce(ctx context.Context, o *operation) error {
 
 // inSteps reads both accounts, computes, and writes both.
 func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) error {
-	return o.transaction(ctx, "BEGIN", func() error {
+	return o.transaction(ctx, beginSerializable, func() error {
 		balance := make(map[int64]int64)
 		for _, id := range []int64{t.from, t.to} {
 			if err := collect(ctx, o.conn, balance, "SELECT id, balance FROM bank WHERE id = $1"+lock, id); err != nil {
@@ -124,8 +124,8 @@ func (t *bankTransfer) inSteps(ctx context.Context, o *operation, lock string) e
 }
 
 // relative changes both accounts without a look at them, always in the order of their ids. A pause follows each.
-func (t *bankTransfer) relative(ctx context.Context, o *operation, isolation string, pause time.Duration) error {
-	return o.transaction(ctx, "BEGIN ISOLATION LEVEL "+isolation, func() error {
+func (t *bankTransfer) relative(ctx context.Context, o *operation, begin string, pause time.Duration) error {
+	return o.transaction(ctx, begin, func() error {
 		changes := [][2]int64{{t.from, -t.amount}, {t.to, t.amount}}
 		if t.to < t.from {
 			slices.Reverse(changes)
@@ -160,7 +160,7 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 			return collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = ANY ($1)", draw(c.rnd, bankAccounts, bankAccounts))
 		}
 		if way == 4 {
-			return o.transaction(ctx, "BEGIN ISOLATION LEVEL READ COMMITTED", func() error {
+			return o.transaction(ctx, beginReadCommitted, func() error {
 				if _, err := o.conn.Exec(ctx, "SELECT id FROM bank WHERE id = $1", c.rnd.Int64N(bankAccounts)); err != nil {
 					return err
 				}
@@ -168,7 +168,7 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 			})
 		}
 		if way == 5 {
-			return o.transaction(ctx, "BEGIN", func() error {
+			return o.transaction(ctx, beginSerializable, func() error {
 				for _, id := range draw(c.rnd, bankAccounts, bankAccounts) {
 					if err := collect(ctx, o.conn, r.balances, "SELECT id, balance FROM bank WHERE id = $1", id); err != nil {
 						return err
@@ -178,9 +178,9 @@ func (b *bank) read(c *client, way int, into *[]bankRead) error {
 				return nil
 			})
 		}
-		begin := "BEGIN READ ONLY"
+		begin := beginSnapshot
 		if way == 3 {
-			begin = "BEGIN"
+			begin = beginSerializable
 		}
 		return o.transaction(ctx, begin, func() error {
 			middle := c.rnd.Int64N(bankAccounts)

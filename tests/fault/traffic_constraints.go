@@ -66,7 +66,7 @@ func (t *constraints) step(c *client) {
 // refused inserts in a transaction. Where that is refused, the reason is there.
 func (*constraints) refused(c *client, id, n, label int64) {
 	c.run(fmt.Sprintf("insert thing %d %d with label %d, and find out why not", id, n, label), func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, "BEGIN", func() error {
+		return o.transaction(ctx, beginSerializable, func() error {
 			if _, err := o.conn.Exec(ctx, "SAVEPOINT before"); err != nil {
 				return err
 			}
@@ -128,7 +128,7 @@ func labels(ctx context.Context, conn *pgx.Conn) (map[int64]string, error) {
 // finish also looks things up by their labels.
 func (t *constraints) finish(c *client) error {
 	return c.run("look at owners and things, and by labels", func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, "BEGIN READ ONLY", func() error {
+		return o.transaction(ctx, beginSnapshot, func() error {
 			with, err := labels(ctx, o.conn)
 			if err != nil {
 				return err

@@ -88,7 +88,7 @@ func (f *longFork) read(c *client, group int64) error {
 		case 1:
 			r.found, err = ids(ctx, o.conn, "SELECT id FROM fork WHERE id = ANY ($1)", keys)
 		default:
-			err = o.transaction(ctx, "BEGIN READ ONLY", func() error {
+			err = o.transaction(ctx, beginSnapshot, func() error {
 				for _, i := range c.rnd.Perm(forkKeys) {
 					found, err := ids(ctx, o.conn, "SELECT id FROM fork WHERE id = $1", keys[i])
 					if err != nil {

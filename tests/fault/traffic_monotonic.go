@@ -65,7 +65,7 @@ func (m *monotonic) step(c *client) {
 		return
 	}
 	at.result = c.run(fmt.Sprintf("insert the next of sequence %d", at.sequence), func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, "BEGIN", func() error {
+		return o.transaction(ctx, beginSerializable, func() error {
 			if err := o.conn.QueryRow(ctx, greatestOf, from, to).Scan(&at.value); err != nil {
 				return err
 			}

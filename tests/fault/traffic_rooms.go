@@ -85,7 +85,7 @@ func (t *rooms) change(c *client, sql string, id, room int64) {
 
 // visit goes through all rooms in one transaction, and meets each post once.
 func (t *rooms) visit(c *client) {
-	begin := []string{"BEGIN", "BEGIN READ ONLY"}[c.rnd.IntN(2)]
+	begin := []string{beginSerializable, beginSnapshot}[c.rnd.IntN(2)]
 	c.run(begin+", visit all rooms", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, begin, func() error {
 			found := make(map[int64]int64)

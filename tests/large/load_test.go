@@ -132,7 +132,7 @@ func TestLoadInTransaction(t *testing.T) {
 	l.does("CREATE TABLE t (id int PRIMARY KEY, name text UNIQUE, parent int)", "")
 	l.does("CREATE TABLE child (id int REFERENCES t ON DELETE CASCADE); INSERT INTO t VALUES (1, 'name 1'), (2, 'name 2')", "")
 
-	l.does("BEGIN; SELECT count(*) FROM t; DELETE FROM t WHERE id <= 2", "")
+	l.does("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM t; DELETE FROM t WHERE id <= 2", "")
 	l.loads("t", 0, 8000, "", "")
 	l.does("SAVEPOINT s", "")
 	l.loads("t", 8000, 8000, "", "")
@@ -163,7 +163,7 @@ func TestLoadInTransaction(t *testing.T) {
 	l.does("TRUNCATE t, child", "")
 
 	// Who creates one of its keys meanwhile is first.
-	l.does("BEGIN", "")
+	l.does("BEGIN ISOLATION LEVEL SERIALIZABLE", "")
 	l.loads("t", 0, 8000, "", "")
 	other.does("INSERT INTO t VALUES (7999, 'first')", "")
 	l.does("COMMIT", "(id)=(7999) already exists")
@@ -352,7 +352,7 @@ func TestLoadBesideReaders(t *testing.T) {
 				t.Fatalf("%s: %v, %v; before it was %v", query, share, err, shown)
 			}
 			if shown = share; shown == 0 && turn%8 == 0 {
-				early.does("ROLLBACK; BEGIN; INSERT INTO seen DEFAULT VALUES", "")
+				early.does("ROLLBACK; BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO seen DEFAULT VALUES", "")
 				if err := early.conn.QueryRow(harness.Bounded(t), queries[1]).Scan(&shown); err != nil || shown != 0 {
 					early.does("ROLLBACK", "")
 				}

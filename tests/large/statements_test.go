@@ -141,9 +141,9 @@ func TestOnlyWhatIsWantedIsRead(t *testing.T) {
 		"DELETE FROM page WHERE id IN (SELECT id FROM page WHERE id = 78)",
 		"UPDATE page SET id = -page.id FROM (SELECT DISTINCT id FROM page WHERE id = 79) o WHERE o.id = page.id",
 	}
-	for i, sql := range slices.Concat(wanted, wanted) {
-		if i == len(wanted) {
-			harness.MustExec(t, conn, "BEGIN")
+	for i, sql := range slices.Concat(wanted, wanted, wanted) {
+		if i > 0 && i%len(wanted) == 0 {
+			harness.MustExec(t, conn, "ROLLBACK; BEGIN ISOLATION LEVEL "+[]string{"READ COMMITTED", "SERIALIZABLE"}[i/len(wanted)-1])
 			harness.MustExec(t, conn, "UPDATE page SET id = -id WHERE id IN (1, 4999)")
 			harness.MustExec(t, conn, "INSERT INTO name VALUES ('user/4990a')")
 		}

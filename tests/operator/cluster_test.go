@@ -162,8 +162,8 @@ func TestMajorityLost(t *testing.T) {
 		{"ALTER PARTITION 1 SET (accepting = false)", unknown},
 		{"BEGIN; INSERT INTO t VALUES (101, 1); COMMIT", unknown},
 		{"BEGIN; SELECT * FROM t FOR UPDATE; COMMIT", unknown},
-		{"BEGIN READ ONLY; SELECT count(*) FROM t; COMMIT", unavailable},
-		{"BEGIN ISOLATION LEVEL READ COMMITTED; UPDATE t SET v = 0 WHERE id = 1; COMMIT", unknown},
+		{"BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT count(*) FROM t; COMMIT", unavailable},
+		{"BEGIN ISOLATION LEVEL SERIALIZABLE; UPDATE t SET v = 0 WHERE id = 1; COMMIT", unknown},
 		{"CREATE INDEX ON t (v)", unknown},
 		{"CREATE TEMP TABLE u (id int)", unknown},
 		{"CREATE VIEW w AS SELECT 1", unknown},
@@ -205,11 +205,13 @@ func TestMajorityLostUnderTransactions(t *testing.T) {
 		begin, next, want string
 		conn              *pgx.Conn
 	}{
-		{begin: "BEGIN READ ONLY; SELECT count(*) FROM t", next: "SELECT sum(v) FROM t", want: "57P03"},
-		{begin: "BEGIN READ ONLY; SELECT count(*) FROM t", next: "SELECT * FROM t WHERE id = 1", want: "57P03"},
+		{begin: "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT count(*) FROM t", next: "SELECT sum(v) FROM t", want: "57P03"},
+		{begin: "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT count(*) FROM t", next: "SELECT * FROM t WHERE id = 1", want: "57P03"},
 		{begin: "BEGIN; SELECT * FROM t WHERE id = 2 FOR UPDATE", next: "UPDATE t SET v = 0 WHERE id = 2", want: "57P03"},
 		{begin: "BEGIN; SELECT * FROM t WHERE id = 3 FOR UPDATE", next: "COMMIT", want: "57P03 40003"},
 		{begin: "BEGIN; UPDATE t SET v = 0 WHERE id = 4", next: "COMMIT", want: "57P03 40003"},
+		{begin: "BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT * FROM t WHERE id = 5 FOR UPDATE", next: "UPDATE t SET v = 0 WHERE id = 5", want: "57P03"},
+		{begin: "BEGIN ISOLATION LEVEL SERIALIZABLE; UPDATE t SET v = 0 WHERE id = 6", next: "COMMIT", want: "57P03 40003"},
 	}
 	for i := range open {
 		open[i].conn = harness.Connect(t, left)

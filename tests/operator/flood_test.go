@@ -70,7 +70,7 @@ func floods() []flood {
 		{name: "answers that nobody reads", clients: 50, next: again(query("SELECT 1"))},
 		{name: "errors that nobody reads", clients: 50, next: again(query("SELECT 1 / 0"))},
 		{name: "large results that nobody reads", clients: 50, next: again(query("SELECT * FROM victim ORDER BY v, id"))},
-		{name: "a byte at a time", clients: 50, first: query("BEGIN READ ONLY; SELECT * FROM victim, generate_series(1, 1000)"), pause: 100 * time.Millisecond, reads: readsSlowly},
+		{name: "a byte at a time", clients: 50, first: query("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT * FROM victim, generate_series(1, 1000)"), pause: 100 * time.Millisecond, reads: readsSlowly},
 		{name: "many parameters", clients: 10, next: func(int) []byte {
 			return slices.Concat(frame('P', "", "SELECT 1 WHERE 1 IN ("+manyParameters+")", int16(0)),
 				frame('B', "", "", int16(0), int16(-1), bytes.Repeat([]byte{0, 0, 0, 1, '1'}, 65535), int16(0)), execute, syncMessage)

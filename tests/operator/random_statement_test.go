@@ -70,7 +70,7 @@ func (g *generator) script() []message {
 		for range g.IntN(6) {
 			list = append(list, g.anyStatement())
 		}
-		list = append(g.simple(pick(g, []string{"BEGIN", "BEGIN ISOLATION LEVEL READ COMMITTED", "BEGIN READ ONLY"})), append(list, g.simple(pick(g, []string{"COMMIT", "ROLLBACK"}))...)...)
+		list = append(g.simple(pick(g, []string{"BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE", "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY"})), append(list, g.simple(pick(g, []string{"COMMIT", "ROLLBACK"}))...)...)
 	}
 	return list
 }

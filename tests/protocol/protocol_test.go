@@ -110,8 +110,7 @@ func connect(t *testing.T, address, user, database string) *pgproto3.Frontend {
 	_ = conn.SetDeadline(time.Now().Add(60 * time.Second))
 	p := pgproto3.NewFrontend(conn, conn)
 	p.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber,
-		Parameters: map[string]string{"user": user, "database": database, "TimeZone": "UTC",
-			"default_transaction_isolation": "serializable"}})
+		Parameters: map[string]string{"user": user, "database": database, "TimeZone": "UTC"}})
 	if err := p.Flush(); err != nil {
 		t.Fatal(err)
 	}

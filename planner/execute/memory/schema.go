@@ -173,7 +173,9 @@ func naming(c catalog.SchemaChange) edit {
 		}
 		next := c.Schema
 		if next.Version = s.Version; next.ID == 0 {
-			next.ID = object.OID(number())
+			for next.ID == 0 || s.SchemaByID(next.ID) != nil { // the system schemas have small numbers too
+				next.ID = object.OID(number())
+			}
 			s.Entries[next.ID] = &catalog.Entry{OID: next.ID, Class: catalog.SchemaClass, Version: s.Version, Owner: max(c.Owner, catalog.BootstrapRole)}
 		}
 		s.Schemas = catalog.WithSchema(s.Schemas, next)
