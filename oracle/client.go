@@ -14,6 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -208,7 +209,7 @@ func (c *Client) Moves(ctx context.Context) ([]catalog.Move, error) {
 		return nil, err
 	}
 	var moves []catalog.Move
-	if err := json.Unmarshal(answer, &moves); err != nil {
+	if err := format.Unmarshal(answer, &moves); err != nil {
 		return nil, errMalformed
 	}
 	return moves, nil
@@ -230,7 +231,7 @@ func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, er
 			return nil, unknownOutcome(err, logged, "schema change")
 		}
 		reply := new(schemaReply)
-		if err := json.Unmarshal(answer, reply); err != nil {
+		if err := format.Unmarshal(answer, reply); err != nil {
 			return nil, errMalformed
 		}
 		switch {

@@ -101,7 +101,7 @@ func FuzzDecodeMessages(f *testing.F) {
 	f.Add((&batch{move: 1, table: 2, from: 3, to: 4, ids: []object.ID{"a"}}).append(nil))
 	f.Add((&counters{Clock: 1, NextOID: 2}).append(nil))
 	f.Add(appendCluster(nil, fourPartitions(), make([]object.Location, 3)))
-	f.Add([]byte(`{"Version":1,"Full":true}`))
+	f.Add([]byte(`{"version":1,"full":true}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := decodeLocateRequest(b); err == nil {
 			roundTrip(t, m, m.append(nil), decodeLocateRequest)

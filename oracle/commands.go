@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -70,7 +71,7 @@ type logCommand interface {
 
 // initialise tells a new cluster what it consists of.
 type initialise struct {
-	Partitions []catalog.Partition
+	Partitions []catalog.Partition `json:"partitions"`
 }
 
 // assign gives ids without a location one. Partition 0 creates nothing.
@@ -166,84 +167,84 @@ type allocate struct {
 }
 
 type restartSequence struct {
-	Request RequestID
-	Restart catalog.SequenceRestart
+	Request RequestID               `json:"request"`
+	Restart catalog.SequenceRestart `json:"restart"`
 }
 
 type createTable struct {
-	Request RequestID
-	Spec    catalog.TableSpec
+	Request RequestID         `json:"request"`
+	Spec    catalog.TableSpec `json:"spec"`
 }
 
 type alterTable struct {
-	Request RequestID
-	Change  catalog.Change
+	Request RequestID      `json:"request"`
+	Change  catalog.Change `json:"change"`
 }
 
 type dropTables struct {
-	Request RequestID
-	Drop    catalog.Drop
+	Request RequestID    `json:"request"`
+	Drop    catalog.Drop `json:"drop"`
 }
 
 type truncate struct {
-	Request  RequestID
-	Truncate catalog.Truncate
+	Request  RequestID        `json:"request"`
+	Truncate catalog.Truncate `json:"truncate"`
 }
 
 type changePolicy struct {
-	Request RequestID
-	Change  catalog.PolicyChange
+	Request RequestID            `json:"request"`
+	Change  catalog.PolicyChange `json:"change"`
 }
 
 type changePartition struct {
-	Request RequestID
-	Change  catalog.PartitionChange
+	Request RequestID               `json:"request"`
+	Change  catalog.PartitionChange `json:"change"`
 }
 
 type changeRoles struct {
-	Request RequestID
-	Change  catalog.RoleChange
+	Request RequestID          `json:"request"`
+	Change  catalog.RoleChange `json:"change"`
 }
 
 type changeSchema struct {
-	Request RequestID
-	Change  catalog.SchemaChange
+	Request RequestID            `json:"request"`
+	Change  catalog.SchemaChange `json:"change"`
 }
 
 type changeDefinitions struct {
-	Request RequestID
-	Change  catalog.DefinitionChange
+	Request RequestID                `json:"request"`
+	Change  catalog.DefinitionChange `json:"change"`
 }
 
 type changeEntries struct {
-	Request RequestID
-	Change  catalog.EntryChange
+	Request RequestID           `json:"request"`
+	Change  catalog.EntryChange `json:"change"`
 }
 
 type claimDraft struct {
-	Request RequestID
-	Claim   claim
+	Request RequestID `json:"request"`
+	Claim   claim     `json:"claim"`
 }
 
 type prepareDraft struct {
-	Request     RequestID
-	Preparation preparation
+	Request     RequestID   `json:"request"`
+	Preparation preparation `json:"preparation"`
 }
 
 // concludeDraft ends a draft. Lost says that its node is gone, and nobody knows which tables it
 // has made; otherwise Made are those that partitions may know.
 type concludeDraft struct {
-	Draft  object.TransactionID
-	Commit bool             `json:",omitempty"`
-	Lost   bool             `json:",omitempty"`
-	Made   []object.TableID `json:",omitempty"`
+	Draft  object.TransactionID `json:"draft"`
+	Commit bool                 `json:"commit,omitempty"`
+	Lost   bool                 `json:"lost,omitempty"`
+	Made   []object.TableID     `json:"made,omitempty"`
 }
 
 // advance takes a schema change from one phase to the next.
 type advance struct {
-	Job  uint64
-	From phase
-	Err  *pgerror.Error `json:",omitempty"` // a verification failed: go back
+	Job  uint64         `json:"job"`
+	From phase          `json:"from"`
+	Err  *pgerror.Error `json:"err,omitempty"` // a verification failed: go back
 }
 
 // adopt gives existing objects of a table that was static entries.
@@ -473,7 +474,7 @@ func decodeCommand(b []byte) (logCommand, error) {
 }
 
 func decodeJSON[C logCommand](d *decoder, c C) (logCommand, error) {
-	err := json.Unmarshal(d.b, c)
+	err := format.Unmarshal(d.b, c)
 	if err == nil {
 		err = checkCommand(c)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -247,7 +248,7 @@ func (c *Cache) renewDrafts(live []*Draft) {
 // handleConclude ends a draft.
 func (s *Service) handleConclude(ctx context.Context, req []byte) ([]byte, error) {
 	c := new(concludeDraft)
-	if err := json.Unmarshal(req, c); err != nil {
+	if err := format.Unmarshal(req, c); err != nil {
 		return nil, errMalformed
 	}
 	result, err := s.propose(ctx, c)
@@ -258,7 +259,7 @@ func (s *Service) handleConclude(ctx context.Context, req []byte) ([]byte, error
 // handleRenew hears of drafts that go on, and answers for each whether it is known.
 func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 	var live []object.TransactionID
-	if err := json.Unmarshal(req, &live); err != nil {
+	if err := format.Unmarshal(req, &live); err != nil {
 		return nil, errMalformed
 	}
 	known := make([]byte, len(live))

@@ -90,7 +90,7 @@ func TestOwnersOfBefore(t *testing.T) {
 		t.Errorf("it is %d's, not %d's", got, ann)
 	}
 	var old catalog.TableSpec // as in logs of before
-	if err := json.Unmarshal([]byte(`{"Table":{"name":"u"}}`), &old); err != nil || old.Owner != 0 || old.Table.Schema != catalog.PublicSchema {
+	if err := json.Unmarshal([]byte(`{"table":{"name":"u"}}`), &old); err != nil || old.Owner != 0 || old.Table.Schema != catalog.PublicSchema {
 		t.Errorf("%+v, %v", old, err)
 	}
 }

@@ -6,12 +6,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
 // FenceWait says that a transaction waits for another one, which is changing the schema.
-type FenceWait struct{ Waiter, Holder object.TransactionID }
+type FenceWait struct {
+	Waiter object.TransactionID `json:"waiter"`
+	Holder object.TransactionID `json:"holder"`
+}
 
 // fenceWaits are those that this node has heard of lately. The zero value is ready for use.
 type fenceWaits struct {
@@ -79,7 +83,7 @@ func (w *fenceWaits) block(wait FenceWait) *pgerror.Error {
 // handleAwait hears of a transaction that waits for another one.
 func (s *Service) handleAwait(ctx context.Context, req []byte) ([]byte, error) {
 	var wait FenceWait
-	if err := json.Unmarshal(req, &wait); err != nil {
+	if err := format.Unmarshal(req, &wait); err != nil {
 		return nil, errMalformed
 	}
 	var all []FenceWait
@@ -101,7 +105,7 @@ func (c *Cache) Await(ctx context.Context, waiter, holder object.TransactionID) 
 		return nil, err
 	}
 	var all []FenceWait
-	if err := json.Unmarshal(answer, &all); err != nil {
+	if err := format.Unmarshal(answer, &all); err != nil {
 		return nil, errMalformed
 	}
 	return all, nil

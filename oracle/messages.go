@@ -3,12 +3,12 @@ package oracle
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"maps"
 	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -196,20 +196,20 @@ func decodeMoveResults(b []byte) []catalog.MoveResult {
 
 // schemaRequest asks for a schema change; one of its pointers is set.
 type schemaRequest struct {
-	Request     RequestID
-	Create      *catalog.TableSpec        `json:",omitempty"`
-	Alter       *catalog.Change           `json:",omitempty"`
-	Drop        *catalog.Drop             `json:",omitempty"`
-	Truncate    *catalog.Truncate         `json:",omitempty"`
-	Policy      *catalog.PolicyChange     `json:",omitempty"`
-	Partition   *catalog.PartitionChange  `json:",omitempty"`
-	Sequence    *catalog.SequenceRestart  `json:",omitempty"`
-	Roles       *catalog.RoleChange       `json:",omitempty"`
-	Entries     *catalog.EntryChange      `json:",omitempty"`
-	Schema      *catalog.SchemaChange     `json:",omitempty"`
-	Definitions *catalog.DefinitionChange `json:",omitempty"`
-	Claim       *claim                    `json:",omitempty"`
-	Prepare     *preparation              `json:",omitempty"`
+	Request     RequestID                 `json:"request"`
+	Create      *catalog.TableSpec        `json:"create,omitempty"`
+	Alter       *catalog.Change           `json:"alter,omitempty"`
+	Drop        *catalog.Drop             `json:"drop,omitempty"`
+	Truncate    *catalog.Truncate         `json:"truncate,omitempty"`
+	Policy      *catalog.PolicyChange     `json:"policy,omitempty"`
+	Partition   *catalog.PartitionChange  `json:"partition,omitempty"`
+	Sequence    *catalog.SequenceRestart  `json:"sequence,omitempty"`
+	Roles       *catalog.RoleChange       `json:"roles,omitempty"`
+	Entries     *catalog.EntryChange      `json:"entries,omitempty"`
+	Schema      *catalog.SchemaChange     `json:"schema,omitempty"`
+	Definitions *catalog.DefinitionChange `json:"definitions,omitempty"`
+	Claim       *claim                    `json:"claim,omitempty"`
+	Prepare     *preparation              `json:"prepare,omitempty"`
 }
 
 // command returns the log command of the request.
@@ -327,34 +327,34 @@ func checkTable(t *catalog.Table) error {
 // schemaReply is the answer to a schemaRequest. Pending means: ask again, with
 // the same request.
 type schemaReply struct {
-	Pending bool `json:",omitempty"`
-	Created bool `json:",omitempty"`
-	Table   object.TableID
-	Numbers *numbers       `json:",omitempty"`
-	Stale   bool           `json:",omitempty"`
-	Voided  uint64         `json:",omitempty"` // as in request
-	Err     *pgerror.Error `json:",omitempty"`
+	Pending bool           `json:"pending,omitempty"`
+	Created bool           `json:"created,omitempty"`
+	Table   object.TableID `json:"table"`
+	Numbers *numbers       `json:"numbers,omitempty"`
+	Stale   bool           `json:"stale,omitempty"`
+	Voided  uint64         `json:"voided,omitempty"` // as in request
+	Err     *pgerror.Error `json:"err,omitempty"`
 }
 
 // delta is what has changed in the catalog: all of it for who has nothing.
 type delta struct {
-	Version uint64
-	Base    uint64           `json:",omitempty"` // what it is the difference to
-	Full    bool             `json:",omitempty"` // what is not in Tables does not exist
-	Tables  []*catalog.Table `json:",omitempty"`
-	Removed []object.TableID `json:",omitempty"`
-	Slots   []byte           `json:",omitempty"` // as appendCluster
+	Version uint64           `json:"version"`
+	Base    uint64           `json:"base,omitempty"` // what it is the difference to
+	Full    bool             `json:"full,omitempty"` // what is not in Tables does not exist
+	Tables  []*catalog.Table `json:"tables,omitempty"`
+	Removed []object.TableID `json:"removed,omitempty"`
+	Slots   []byte           `json:"slots,omitempty"` // as appendCluster
 	// Policies are all that there are; nil where they are as they were.
-	Policies []catalog.Policy  `json:",omitzero"`
-	Roles    []catalog.Role    `json:",omitzero"` // as Policies
-	Settings []catalog.Setting `json:",omitzero"` // as Policies
-	Schemas  []catalog.Schema  `json:",omitzero"` // as Policies
+	Policies []catalog.Policy  `json:"policies,omitzero"`
+	Roles    []catalog.Role    `json:"roles,omitzero"`    // as Policies
+	Settings []catalog.Setting `json:"settings,omitzero"` // as Policies
+	Schemas  []catalog.Schema  `json:"schemas,omitzero"`  // as Policies
 	// Entries are those that are new, or have changed; Disowned are gone.
-	Entries  []*catalog.Entry `json:",omitempty"`
-	Disowned []object.OID     `json:",omitempty"`
+	Entries  []*catalog.Entry `json:"entries,omitempty"`
+	Disowned []object.OID     `json:"disowned,omitempty"`
 	// Definitions are those that are new, or have changed; Undefined are gone.
-	Definitions []*catalog.Definition `json:",omitempty"`
-	Undefined   []object.OID          `json:",omitempty"`
+	Definitions []*catalog.Definition `json:"definitions,omitempty"`
+	Undefined   []object.OID          `json:"undefined,omitempty"`
 }
 
 // difference returns what makes next of old; old may be nil.
@@ -485,7 +485,7 @@ func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 // decodeDelta is the inverse of json.Marshal.
 func decodeDelta(b []byte) (*delta, error) {
 	d := new(delta)
-	if err := json.Unmarshal(b, d); err != nil {
+	if err := format.Unmarshal(b, d); err != nil {
 		return nil, errMalformed
 	}
 	for _, t := range d.Tables {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -337,7 +338,7 @@ func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error)
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {
 	c := new(initialise)
-	if err := json.Unmarshal(req, c); err != nil {
+	if err := format.Unmarshal(req, c); err != nil {
 		return nil, errMalformed
 	}
 	result, err := s.propose(ctx, c)
@@ -419,7 +420,7 @@ func (s *Service) handlePlaces(ctx context.Context, req []byte) ([]byte, error) 
 // handleSchema proposes a schema change, and waits within bounds until it is done.
 func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) {
 	m := new(schemaRequest)
-	if err := json.Unmarshal(req, m); err != nil {
+	if err := format.Unmarshal(req, m); err != nil {
 		return nil, errMalformed
 	}
 	c, err := m.command()

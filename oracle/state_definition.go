@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -39,7 +40,7 @@ func definitionKey(id object.OID) []byte { return numberKey(keyDefinition, uint6
 
 func (s *state) loadDefinition(_, v []byte) error {
 	d := new(catalog.Definition)
-	if err := json.Unmarshal(v, d); err != nil {
+	if err := format.Unmarshal(v, d); err != nil {
 		return err
 	}
 	s.definitions[d.OID], s.defined[d.FullName()] = d, d.OID

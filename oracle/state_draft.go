@@ -3,11 +3,11 @@ package oracle
 import (
 	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -19,24 +19,27 @@ const maxDrafts = 4096
 // claims are what the log knows of a Draft: what nobody else may change, or name, until its
 // transaction ends.
 type claims struct {
-	Draft  object.TransactionID
-	Number uint64 // its keys in the store
+	Draft  object.TransactionID `json:"draft"`
+	Number uint64               `json:"number"` // its keys in the store
 	// Role is whose transaction it is; 0: it is not known.
-	Role object.RoleID `json:",omitempty"`
+	Role object.RoleID `json:"role,omitempty"`
 	// Held refer to the tables that the transaction has for itself.
-	Held []*catalog.Table `json:",omitempty"`
+	Held []*catalog.Table `json:"held,omitempty"`
 	// Names are those that it gives to new tables, and with Schema 0 to new schemas.
-	Names []catalog.Name `json:",omitempty"`
+	Names []catalog.Name `json:"names,omitempty"`
 	// OIDs are the numbers that it may have given to tables.
-	OIDs []oidRange `json:",omitempty"`
+	OIDs []oidRange `json:"oids,omitempty"`
 	// Prepared is what its transaction publishes, if it is committed.
-	Prepared *preparation `json:",omitempty"`
+	Prepared *preparation `json:"prepared,omitempty"`
 
 	parts int // it is stored in so many: one for each claim
 }
 
 // oidRange is a range of numbers, without End.
-type oidRange struct{ Start, End object.OID }
+type oidRange struct {
+	Start object.OID `json:"start"`
+	End   object.OID `json:"end"`
+}
 
 // privateOIDs are numbers that a draft may have given to tables.
 type privateOIDs struct {
@@ -46,41 +49,41 @@ type privateOIDs struct {
 
 // claim asks for more of them.
 type claim struct {
-	Draft object.TransactionID
+	Draft object.TransactionID `json:"draft"`
 	// First says that the draft has claimed nothing before. Any other that is not known was given
 	// up, because its node was silent.
-	First    bool
-	Role     object.RoleID      `json:",omitempty"` // whose transaction it is
-	Tables   []catalog.TableRef `json:",omitempty"`
-	Names    []catalog.Name     `json:",omitempty"`
-	OIDs     uint32             // how many
-	Versions uint64             // how many
+	First    bool               `json:"first"`
+	Role     object.RoleID      `json:"role,omitempty"` // whose transaction it is
+	Tables   []catalog.TableRef `json:"tables,omitempty"`
+	Names    []catalog.Name     `json:"names,omitempty"`
+	OIDs     uint32             `json:"oids"`     // how many
+	Versions uint64             `json:"versions"` // how many
 }
 
 // numbers are those that are given out next: they are nobody else's.
 type numbers struct {
-	OID   object.OID
-	Clock uint64
+	OID   object.OID `json:"oid"`
+	Clock uint64     `json:"clock"`
 }
 
 // preparation is what a transaction changes of the catalog.
 type preparation struct {
-	Draft object.TransactionID
+	Draft object.TransactionID `json:"draft"`
 	// Delta leads from the catalog that it names to the one with the changes.
-	Delta *delta
+	Delta *delta `json:"delta"`
 	// Sequences are those that have given out values that nobody else knows of.
-	Sequences []sequenceStart `json:",omitempty"`
+	Sequences []sequenceStart `json:"sequences,omitempty"`
 	// Discarded are tables that partitions may know, and the catalog does not get.
-	Discarded []object.TableID `json:",omitempty"`
+	Discarded []object.TableID `json:"discarded,omitempty"`
 	// Decision is the table that tells whether the transaction is committed
 	// (catalog.DecisionTable). 0: it writes nothing else, so this is its commitment.
-	Decision object.TableID `json:",omitempty"`
+	Decision object.TableID `json:"decision,omitempty"`
 }
 
 // sequenceStart is where a sequence goes on.
 type sequenceStart struct {
-	State object.OID
-	At    catalog.Position
+	State object.OID       `json:"state"`
+	At    catalog.Position `json:"at"`
 }
 
 func errDraftLost() *pgerror.Error {
@@ -99,7 +102,7 @@ func draftKey(number uint64, part int) []byte {
 
 func (s *state) loadDraft(_, v []byte) error {
 	part := new(claims)
-	if err := json.Unmarshal(v, part); err != nil {
+	if err := format.Unmarshal(v, part); err != nil {
 		return err
 	}
 	s.addClaims(part)

@@ -1,10 +1,10 @@
 package oracle
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -53,7 +53,7 @@ func entryKey(id object.OID) []byte { return numberKey(keyEntry, uint64(id)) }
 
 func (s *state) loadEntry(_, v []byte) error {
 	e := new(catalog.Entry)
-	if err := json.Unmarshal(v, e); err != nil {
+	if err := format.Unmarshal(v, e); err != nil {
 		return err
 	}
 	s.entries[e.OID] = e

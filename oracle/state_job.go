@@ -34,26 +34,26 @@ const (
 // job is a change that needs more than one log entry. The oracle's leader drives
 // it from phase to phase; each step may be done again.
 type job struct {
-	ID      uint64
-	Kind    jobKind
-	Phase   phase
-	Request RequestID
+	ID      uint64    `json:"id"`
+	Kind    jobKind   `json:"kind"`
+	Phase   phase     `json:"phase"`
+	Request RequestID `json:"request"`
 	// Table is what the job makes public: a created or altered table.
-	Table *catalog.Table `json:",omitempty"`
+	Table *catalog.Table `json:"table,omitempty"`
 	// Base is what an altered table was.
-	Base   *catalog.Table  `json:",omitempty"`
-	Change *catalog.Change `json:",omitempty"` // without its descriptors
-	Adopt  bool            `json:",omitempty"`
+	Base   *catalog.Table  `json:"base,omitempty"`
+	Change *catalog.Change `json:"change,omitempty"` // without its descriptors
+	Adopt  bool            `json:"adopt,omitempty"`
 	// Parents are the tables that new foreign keys of Table refer to.
-	Parents []*catalog.Table `json:",omitempty"`
+	Parents []*catalog.Table `json:"parents,omitempty"`
 	// Tables are those that are dropped or truncated, New what takes the places of
 	// the truncated, and other descriptors that partitions are told. Of an altered table Tables hold the
 	// entries of indexes that are gone.
-	Tables  []*catalog.Table `json:",omitempty"`
-	New     []*catalog.Table `json:",omitempty"`
-	Restart bool             `json:",omitempty"` // sequences begin anew
-	Schemas []object.OID     `json:",omitempty"` // that are dropped with all that is in them
-	Err     *pgerror.Error   `json:",omitempty"` // why it was taken back
+	Tables  []*catalog.Table `json:"tables,omitempty"`
+	New     []*catalog.Table `json:"new,omitempty"`
+	Restart bool             `json:"restart,omitempty"` // sequences begin anew
+	Schemas []object.OID     `json:"schemas,omitempty"` // that are dropped with all that is in them
+	Err     *pgerror.Error   `json:"err,omitempty"`     // why it was taken back
 }
 
 func (t *tx) newJob(kind jobKind, p phase, r RequestID) *job {

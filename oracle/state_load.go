@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -71,7 +72,7 @@ func scan(space *storage.Space, kind byte, fn func(key, value []byte) error) err
 
 func (s *state) loadTable(_, v []byte) error {
 	t := new(catalog.Table)
-	if err := json.Unmarshal(v, t); err != nil {
+	if err := format.Unmarshal(v, t); err != nil {
 		return err
 	}
 	s.tables[t.ID], s.numbers[t.OID] = t, t.ID
@@ -82,7 +83,7 @@ func (s *state) loadTable(_, v []byte) error {
 
 func (s *state) loadStanding(key, v []byte) error {
 	var now tableStanding
-	if err := json.Unmarshal(v, &now); err != nil {
+	if err := format.Unmarshal(v, &now); err != nil {
 		return err
 	}
 	if t := s.tables[object.TableID(binary.BigEndian.Uint32(key))]; t != nil {
@@ -105,7 +106,7 @@ func (s *state) loadBatch(_, v []byte) error {
 
 func (s *state) loadHistory(_, v []byte) error {
 	var m catalog.Move
-	if err := json.Unmarshal(v, &m); err != nil {
+	if err := format.Unmarshal(v, &m); err != nil {
 		return err
 	}
 	s.history = append(s.history, m)
@@ -114,7 +115,7 @@ func (s *state) loadHistory(_, v []byte) error {
 
 func (s *state) loadJob(_, v []byte) error {
 	j := new(job)
-	if err := json.Unmarshal(v, j); err != nil {
+	if err := format.Unmarshal(v, j); err != nil {
 		return err
 	}
 	s.resolve(j.Tables)
@@ -128,7 +129,7 @@ func (s *state) loadJob(_, v []byte) error {
 
 func (s *state) loadRequest(_, v []byte) error {
 	r := new(request)
-	if err := json.Unmarshal(v, r); err != nil {
+	if err := format.Unmarshal(v, r); err != nil {
 		return err
 	}
 	s.requests[r.ID] = r
@@ -138,7 +139,7 @@ func (s *state) loadRequest(_, v []byte) error {
 
 func (s *state) loadPolicy(_, v []byte) error {
 	var p catalog.Policy
-	if err := json.Unmarshal(v, &p); err != nil {
+	if err := format.Unmarshal(v, &p); err != nil {
 		return err
 	}
 	s.policies = append(s.policies, p)
@@ -158,7 +159,7 @@ func appendCluster(dst []byte, partitions []catalog.Partition, slots []object.Lo
 func decodeCluster(v []byte) ([]catalog.Partition, []object.Location, error) {
 	d := decoder{b: v}
 	var partitions []catalog.Partition
-	if err := json.Unmarshal(d.bytes(), &partitions); err != nil {
+	if err := format.Unmarshal(d.bytes(), &partitions); err != nil {
 		return nil, nil, err
 	}
 	slots := make([]object.Location, d.count())

@@ -1,10 +1,10 @@
 package oracle
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -23,7 +23,7 @@ func schemaKey(id object.OID) []byte { return numberKey(keySchema, uint64(id)) }
 
 func (s *state) loadSchema(_, v []byte) error {
 	var c catalog.Schema
-	if err := json.Unmarshal(v, &c); err != nil {
+	if err := format.Unmarshal(v, &c); err != nil {
 		return err
 	}
 	if s.schemas = catalog.WithoutSchema(s.schemas, c.ID); !c.Dropped {

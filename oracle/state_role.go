@@ -1,10 +1,10 @@
 package oracle
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
@@ -42,7 +42,7 @@ func checkRoles(c *catalog.RoleChange) error {
 
 func (s *state) loadRole(_, v []byte) error {
 	var r catalog.Role
-	if err := json.Unmarshal(v, &r); err != nil {
+	if err := format.Unmarshal(v, &r); err != nil {
 		return err
 	}
 	if object.OID(r.ID) < firstOID { // it replaces one; these come first
@@ -53,7 +53,7 @@ func (s *state) loadRole(_, v []byte) error {
 	return nil
 }
 
-func (s *state) loadSettings(_, v []byte) error { return json.Unmarshal(v, &s.settings) }
+func (s *state) loadSettings(_, v []byte) error { return format.Unmarshal(v, &s.settings) }
 
 func (t *tx) changeRoles(c *changeRoles) schemaAnswer {
 	return t.schemaChange(c.Request, func(r *request) (busy bool) {

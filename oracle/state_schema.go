@@ -13,16 +13,16 @@ import (
 
 // request is a schema change as its sender sees it.
 type request struct {
-	Sequence uint64
-	ID       RequestID
-	Job      uint64 // 0 where nothing is to be waited for
-	Done     bool
-	Created  bool           // CreateTable made the table
-	Voided   uint64         `json:",omitempty"` // as in tx
-	Table    object.TableID `json:",omitempty"`
-	Numbers  *numbers       `json:",omitempty"` // that a draft was given
-	Stale    bool           `json:",omitempty"` // it was prepared from an older catalog
-	Err      *pgerror.Error `json:",omitempty"`
+	Sequence uint64         `json:"sequence"`
+	ID       RequestID      `json:"id"`
+	Job      uint64         `json:"job"` // 0 where nothing is to be waited for
+	Done     bool           `json:"done"`
+	Created  bool           `json:"created"`          // CreateTable made the table
+	Voided   uint64         `json:"voided,omitempty"` // as in tx
+	Table    object.TableID `json:"table,omitempty"`
+	Numbers  *numbers       `json:"numbers,omitempty"` // that a draft was given
+	Stale    bool           `json:"stale,omitempty"`   // it was prepared from an older catalog
+	Err      *pgerror.Error `json:"err,omitempty"`
 }
 
 // schemaAnswer is what Apply returns for a schema change.
@@ -86,9 +86,9 @@ func tableKey(id object.TableID) []byte {
 // tableStanding is who may use a table. It is stored apart from the descriptor, which may be large: one entry of the
 // log fences thousands of tables.
 type tableStanding struct {
-	Version object.SchemaVersion
-	Fenced  bool
-	Holder  object.TransactionID
+	Version object.SchemaVersion `json:"version"`
+	Fenced  bool                 `json:"fenced"`
+	Holder  object.TransactionID `json:"holder"`
 }
 
 func (s *tableStanding) give(d *catalog.Table) {

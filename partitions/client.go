@@ -3,7 +3,6 @@ package partitions
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"hash/maphash"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -293,7 +293,7 @@ func (c *Client) Status(ctx context.Context, p object.PartitionID) (Status, erro
 	return reach(ctx, &r, func(node object.NodeID) (status Status, err error) {
 		answer, err := c.call(ctx, node, methodStatus, request)
 		if err == nil {
-			err = json.Unmarshal(answer, &status)
+			err = format.Unmarshal(answer, &status)
 		}
 		return status, err
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -144,7 +145,7 @@ func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks 
 				}
 				b, err := c.call(ctx, node, methodTransactions, request)
 				if err == nil {
-					err = json.Unmarshal(b, &found)
+					err = format.Unmarshal(b, &found)
 				}
 				return found, err
 			})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/status"
 )
@@ -41,7 +42,7 @@ func gather[T any](ctx context.Context, m *monitor, method uint16, own func() []
 		all.Go(func() {
 			if node == m.Self() {
 				lists[i] = own()
-			} else if answer, err := m.node.transport.Call(asking, node, method, nil); err != nil || json.Unmarshal(answer, &lists[i]) != nil {
+			} else if answer, err := m.node.transport.Call(asking, node, method, nil); err != nil || format.Unmarshal(answer, &lists[i]) != nil {
 				lists[i] = nil
 			}
 			for k := range lists[i] {

@@ -11,17 +11,10 @@ import (
 	"syscall"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
-
-// dataFormat numbers the layout of a data folder. A server refuses a folder of a
-// newer one, and of an older one.
-const dataFormat = 3
-
-// dataFormatMembers is dataFormat in a cluster in which a node has been replaced, which servers of
-// before could not talk to.
-const dataFormatMembers = 4
 
 const (
 	identityFile = "ssmr.json"
@@ -73,7 +66,7 @@ func (id *identity) learn(members map[object.NodeID]replication.MemberID) (news 
 		if id.Members == nil {
 			id.Members = make(map[object.NodeID]replication.MemberID)
 		}
-		id.Members[node], id.Format, news = m, dataFormatMembers, true
+		id.Members[node], news = m, true
 	}
 	return news
 }
@@ -128,7 +121,7 @@ func lockDir(path string) (*os.File, error) {
 
 // readIdentity reads whose folder it is, and refuses one that is not this node's.
 func (d *dataDir) readIdentity(cfg *configs.Config) error {
-	own := identity{Format: dataFormat, Cluster: cfg.Cluster.Name, Node: cfg.Node}
+	own := identity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
 	text, err := os.ReadFile(filepath.Join(d.path, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return d.claim(own)
@@ -136,16 +129,14 @@ func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	if err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
+	if version := format.PeekVersion(text, "format"); version != 0 && version != format.Version {
+		return &format.VersionError{Subject: "data directory " + d.path, Version: version}
+	}
 	var got identity
-	if err := json.Unmarshal(text, &got); err != nil {
+	if err := format.Unmarshal(text, &got); err != nil {
 		return fmt.Errorf("data folder %s: %s is damaged: %w", d.path, identityFile, err)
 	}
 	switch {
-	case got.Format > dataFormatMembers:
-		return fmt.Errorf("data folder %s was written by a newer ssmr-server (format %d, this one knows %d)", d.path, got.Format, dataFormatMembers)
-	case got.Format > 0 && got.Format < dataFormat:
-		return fmt.Errorf("data folder %s was written by an older ssmr-server (format %d, this one knows %d only): read it with that one",
-			d.path, got.Format, dataFormat)
 	case got.Format < 1 || got.Folder == "":
 		return fmt.Errorf("data folder %s: %s is damaged: it names no format or folder", d.path, identityFile)
 	case got.Cluster != own.Cluster:

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/format"
 )
 
 func testConfig(t *testing.T, args ...string) *configs.Config {
@@ -58,10 +60,11 @@ func TestDataDirRefusals(t *testing.T) {
 
 	identity := filepath.Join(dir, identityFile)
 	for content, want := range map[string]string{
-		`{"format": 99}`: "newer ssmr-server",
-		`{"format": 1}`:  "older ssmr-server",
-		`{"format": `:    "damaged",
-		`{}`:             "damaged",
+		`{"format": 999, "unknown": true}`:                             fmt.Sprintf("has format version 999, of a newer ssmr-server; this server requires format version %d", format.Version),
+		`{"format": 3, "unknown": true}`:                               fmt.Sprintf("has format version 3, of an older ssmr-server; this server requires format version %d", format.Version),
+		fmt.Sprintf(`{"format": %d, "unknown": true}`, format.Version): `damaged: json: unknown field "unknown"`,
+		`{"format": `: "damaged",
+		`{}`:          "damaged",
 	} {
 		if err := os.WriteFile(identity, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -26,7 +27,6 @@ const (
 	meetTimeout    = 2 * time.Second
 	meetLogs       = 10 * time.Second
 	maxMeetBytes   = 1 << 20
-	clusterVersion = 1 // of what nodes say to each other
 )
 
 // introduction is what a node says of itself to another one.
@@ -42,6 +42,17 @@ type introduction struct {
 	Started    time.Time                `json:"started"`
 	// Members is identity.Members.
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
+}
+
+// decodeIntroduction decodes the introduction of a node, which must have this node's format version.
+func decodeIntroduction(node object.NodeID, b []byte) (other introduction, err error) {
+	if err := format.Check(fmt.Sprintf("node %q", node), format.PeekVersion(b, "version")); err != nil {
+		return other, err
+	}
+	if err := format.Unmarshal(b, &other); err != nil {
+		return other, fmt.Errorf("invalid introduction from node %q: %w", node, err)
+	}
+	return other, nil
 }
 
 // formation forms a new cluster when all of its nodes have met, and afterwards
@@ -75,7 +86,7 @@ func (f *formation) introduce() introduction {
 	defer f.mu.Unlock()
 	id := f.dir.identity
 	return introduction{
-		Version: clusterVersion, Node: f.cfg.Node, Folder: id.Folder, Formed: id.Formed, Founders: maps.Clone(id.Founders),
+		Version: format.Version, Node: f.cfg.Node, Folder: id.Folder, Formed: id.Formed, Founders: maps.Clone(id.Founders),
 		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
 		Members: maps.Clone(id.Members),
 	}
@@ -86,9 +97,10 @@ func (f *formation) meet(_ context.Context, from object.NodeID, req []byte) ([]b
 	if len(req) > maxMeetBytes {
 		return nil, fmt.Errorf("introduction of %d bytes", len(req))
 	}
-	var other introduction
-	if err := json.Unmarshal(req, &other); err != nil {
-		return nil, fmt.Errorf("introduction: %w", err)
+	other, err := decodeIntroduction(from, req)
+	if err != nil {
+		f.logMisfit(from, err)
+		return nil, err
 	}
 	other.Members = nil                                      // who has been replaced is learnt from nodes that were asked, and not from whoever calls
 	if err := f.remember(from, other); !isFolderError(err) { // that is for form to say
@@ -114,9 +126,6 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	own := &f.dir.identity
-	if other.Version != clusterVersion {
-		return fmt.Errorf("node %q speaks version %d of the nodes' protocol, this node speaks %d", from, other.Version, clusterVersion)
-	}
 	formed := identity{Founders: other.Founders, Members: other.Members}
 	switch {
 	case own.Formed && other.Formed && own.Founders[f.cfg.Node] == other.Founders[f.cfg.Node]:
@@ -278,8 +287,8 @@ func (f *formation) visit(ctx context.Context, node object.NodeID) (other introd
 	if err != nil {
 		return other, errNotMet
 	}
-	if err := json.Unmarshal(answer, &other); err != nil {
-		return other, fmt.Errorf("node %q answered with rubbish: %w", node, err)
+	if other, err = decodeIntroduction(node, answer); err != nil {
+		return other, err
 	}
 	return other, f.remember(node, other)
 }

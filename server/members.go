@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 )
@@ -163,7 +164,7 @@ type replaceRequest struct {
 // handleReplace puts an empty node in the place of a lost one, by the oracle's leader.
 func (n *Node) handleReplace(ctx context.Context, _ object.NodeID, b []byte) ([]byte, error) {
 	var req replaceRequest
-	if err := json.Unmarshal(b, &req); err != nil {
+	if err := format.Unmarshal(b, &req); err != nil {
 		return nil, fmt.Errorf("request to replace a node: %w", err)
 	}
 	oracle := n.host.Group(object.OracleGroup)

@@ -37,8 +37,7 @@ func TestSuccessors(t *testing.T) {
 	}
 }
 
-// TestReplacedDataDir: a folder that knows that it was replaced is refused; others keep their format until they
-// know of a member that earlier servers could not talk to.
+// TestReplacedDataDir: a folder that knows that it was replaced is refused.
 func TestReplacedDataDir(t *testing.T) {
 	cfg := testConfig(t, "--data-dir", filepath.Join(t.TempDir(), "data"))
 	d, err := openDataDir(cfg)
@@ -46,11 +45,11 @@ func TestReplacedDataDir(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.identity.Formed, d.identity.Founders = true, map[object.NodeID]string{"n1": d.identity.Folder, "n2": "OTHER"}
-	if d.identity.learn(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) || d.identity.Format != dataFormat {
+	if d.identity.learn(map[object.NodeID]replication.MemberID{"n2": "n2", "n3": "n2@2.X"}) {
 		t.Errorf("learnt from nothing: %+v", d.identity)
 	}
 	for _, m := range []replication.MemberID{"n2@2.NEW", "n1@2.NEW"} {
-		if !d.identity.learn(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.identity.Format != dataFormatMembers || d.identity.folder(m.Node()) != "NEW" {
+		if !d.identity.learn(map[object.NodeID]replication.MemberID{m.Node(): m}) || d.identity.folder(m.Node()) != "NEW" {
 			t.Errorf("after %s: %+v", m, d.identity)
 		}
 		if err := d.writeIdentity(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/certs"
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -102,7 +103,7 @@ func askReplace(ctx context.Context, t *cluster.Transport, cfg *configs.Config, 
 		var answer []byte
 		if answer, err = t.Call(ctx, n.Name, methodReplace, req); err == nil {
 			r = new(Replacement)
-			return r, json.Unmarshal(answer, r)
+			return r, format.Unmarshal(answer, r)
 		}
 		if errors.As(err, new(*cluster.NotLeader)) {
 			err = errors.New("the oracle has no leader: a majority of its nodes is needed to replace one")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/planner/status"
@@ -186,7 +187,7 @@ func (m *monitor) askChecksumsOf(ctx context.Context, id object.MachineID, node 
 	for started := time.Now(); time.Since(started) < electionPatience; {
 		answer, err := m.node.transport.Call(ctx, node, methodChecksums, req)
 		var list []replicaChecksum
-		if err == nil && json.Unmarshal(answer, &list) == nil {
+		if err == nil && format.Unmarshal(answer, &list) == nil {
 			return list
 		}
 		select {

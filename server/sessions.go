@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -31,7 +32,7 @@ func (n *Node) serveSessions() {
 	})
 	n.transport.Handle(methodSignal, func(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 		var s signal
-		if err := json.Unmarshal(req, &s); err != nil {
+		if err := format.Unmarshal(req, &s); err != nil {
 			return nil, err
 		}
 		return json.Marshal(n.signal(s))
@@ -70,7 +71,7 @@ func (p peers) Signal(ctx context.Context, pid uint32, end bool) (there bool, er
 		if err != nil {
 			return false, err
 		}
-		err = json.Unmarshal(answer, &there)
+		err = format.Unmarshal(answer, &there)
 		return there, err
 	}
 	return false, nil

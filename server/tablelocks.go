@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"sync"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/status"
@@ -20,7 +21,7 @@ const (
 func (n *Node) serveTableLocks() {
 	n.transport.Handle(methodClaimTables, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 		var claim tablelocks.Claim
-		if err := json.Unmarshal(req, &claim); err != nil {
+		if err := format.Unmarshal(req, &claim); err != nil {
 			return nil, err
 		}
 		if len(claim.Tables) == 0 {
@@ -53,7 +54,7 @@ func (n *Node) claimTables(ctx context.Context, claim tablelocks.Claim) (users [
 			var list []object.TransactionID
 			if node == n.cfg.Node {
 				list = n.executor.ClaimTables(claim)
-			} else if answer, err := n.transport.Call(asking, node, methodClaimTables, req); err != nil || json.Unmarshal(answer, &list) != nil {
+			} else if answer, err := n.transport.Call(asking, node, methodClaimTables, req); err != nil || format.Unmarshal(answer, &list) != nil {
 				return
 			}
 			mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -154,7 +155,7 @@ func (h *Holder) ask(ctx context.Context, q question) (a answer, err error) {
 	if err == nil {
 		var b []byte
 		if b, err = l.cfg.AskLeader(ctx, methodAsk, req); err == nil {
-			err = json.Unmarshal(b, &a)
+			err = format.Unmarshal(b, &a)
 		}
 	}
 	l.mu.Lock()

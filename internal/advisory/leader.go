@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -147,7 +148,7 @@ func (s *leader) complete(ctx context.Context, term uint64) bool {
 
 func (s *leader) handleAsk(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	var q question
-	if err := json.Unmarshal(req, &q); err != nil {
+	if err := format.Unmarshal(req, &q); err != nil {
 		return nil, fmt.Errorf("question for an advisory lock: %w", err)
 	}
 	if err := s.lead(); err != nil {
@@ -252,7 +253,7 @@ func (s *leader) handleReport(_ context.Context, node object.NodeID, req []byte)
 // learn takes in a report. In term the leader has asked for it; 0: it has not.
 func (s *leader) learn(node object.NodeID, encoded []byte, term uint64) (lost []object.TransactionID, err error) {
 	var r report
-	if err := json.Unmarshal(encoded, &r); err != nil {
+	if err := format.Unmarshal(encoded, &r); err != nil {
 		return nil, fmt.Errorf("report of advisory locks: %w", err)
 	}
 	if err := s.lead(); err != nil {

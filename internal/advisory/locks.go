@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -121,14 +122,14 @@ func (l *Locks) ask(ctx context.Context, method uint16, into any) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(b, into)
+	return format.Unmarshal(b, into)
 }
 
 // handleRecall tells a new leader what sessions hold. What an earlier one has granted and they do not know of
 // yet does not count any more.
 func (l *Locks) handleRecall(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	var term uint64
-	if err := json.Unmarshal(req, &term); err != nil {
+	if err := format.Unmarshal(req, &term); err != nil {
 		return nil, err
 	}
 	l.mu.Lock()
@@ -190,7 +191,7 @@ func (l *Locks) tellOnce() {
 	if err == nil {
 		var b []byte
 		if b, err = l.cfg.AskLeader(ctx, methodReport, req); err == nil {
-			err = json.Unmarshal(b, &lost)
+			err = format.Unmarshal(b, &lost)
 		}
 	}
 	l.mu.Lock()

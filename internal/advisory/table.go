@@ -9,11 +9,12 @@ import (
 
 // Key names an advisory lock, with the words of pg_locks.
 type Key struct {
-	Class, Object uint32
+	Class  uint32 `json:"class"`
+	Object uint32 `json:"object"`
 	// Pair says that the key was given as two numbers: these are other locks than those of one.
-	Pair bool
+	Pair bool `json:"pair"`
 	// Database has locks of its own; 0 is the first one.
-	Database object.OID `json:",omitempty"`
+	Database object.OID `json:"database,omitempty"`
 }
 
 // Mode is how a session has an advisory lock: shared, exclusive, or both.
@@ -32,8 +33,8 @@ func (m Mode) conflicts(other Mode) bool {
 
 // Lock is an advisory lock in a mode.
 type Lock struct {
-	Key  Key
-	Mode Mode
+	Key  Key  `json:"key"`
+	Mode Mode `json:"mode"`
 }
 
 // table is the advisory locks of all sessions, in the memory of the leader.
@@ -239,7 +240,10 @@ func (t *table) reconcile(s *sessionLocks) bool {
 }
 
 // Wait is a transaction that waits for another one. Sessions that are in none stand for themselves.
-type Wait struct{ Waiter, Holder object.TransactionID }
+type Wait struct {
+	Waiter object.TransactionID `json:"waiter"`
+	Holder object.TransactionID `json:"holder"`
+}
 
 // maxWaits bounds the waits that are told to one who looks for a deadlock.
 const maxWaits = 1 << 14

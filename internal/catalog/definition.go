@@ -28,14 +28,14 @@ type ColumnRef struct {
 // is new. Any other replaces the one in the Version that it was made from; another one there is 40001,
 // as is a name that was taken, and a column that is gone and was to have a sequence.
 type DefinitionChange struct {
-	Set   []Definition
-	Owner object.RoleID // of new ones
+	Set   []Definition  `json:"set"`
+	Owner object.RoleID `json:"owner"` // of new ones
 }
 
 // DefinitionRef names a definition as of one version.
 type DefinitionRef struct {
-	OID     object.OID
-	Version uint64
+	OID     object.OID `json:"oid"`
+	Version uint64     `json:"version"`
 }
 
 // Ref names the definition as it is.

@@ -160,19 +160,19 @@ func (s MoveState) String() string {
 // Move describes one batch of objects of one source and one destination that
 // move together, for table ssmr.moves.
 type Move struct {
-	Version object.LocationVersion // the version that the objects have when moved
-	Table   object.TableID
-	From    object.PartitionID
-	To      object.PartitionID
-	State   MoveState
-	Objects int // how many were to be moved
-	Moved   int // how many have arrived
-	Missing int // how many were not there to be moved
-	Reason  string
+	Version object.LocationVersion `json:"version"` // the version that the objects have when moved
+	Table   object.TableID         `json:"table"`
+	From    object.PartitionID     `json:"from"`
+	To      object.PartitionID     `json:"to"`
+	State   MoveState              `json:"state"`
+	Objects int                    `json:"objects"` // how many were to be moved
+	Moved   int                    `json:"moved"`   // how many have arrived
+	Missing int                    `json:"missing"` // how many were not there to be moved
+	Reason  string                 `json:"reason"`
 	// Started and Finished are by the clock of the oracle's leader at that time;
 	// Finished is zero while the move is under way.
-	Started  time.Time
-	Finished time.Time
+	Started  time.Time `json:"started"`
+	Finished time.Time `json:"finished"`
 }
 
 // CacheStats counts what a node's cache of locations did.

@@ -33,13 +33,13 @@ type Policy struct {
 type PolicyChange struct {
 	// Base is the version that the change was made from; 0: the policy must not exist.
 	// Another one than the oracle has is 40001, or 42710 where it must not exist.
-	Base uint64
+	Base uint64 `json:"base"`
 	// Policy is the new description; the oracle gives it its Version.
-	Policy Policy
+	Policy Policy `json:"policy"`
 	// Drop removes it: refused (2BP01) while a table is placed by it.
-	Drop bool
+	Drop bool `json:"drop"`
 	// Owner is whose a new one will be; 0 (logs of before): the bootstrap role's.
-	Owner object.RoleID `json:",omitempty"`
+	Owner object.RoleID `json:"owner,omitempty"`
 }
 
 // PartitionLimits are what an operator demands of a partition.
@@ -55,11 +55,11 @@ type PartitionLimits struct {
 
 // PartitionChange asks the oracle to replace a partition's limits.
 type PartitionChange struct {
-	Partition object.PartitionID
+	Partition object.PartitionID `json:"partition"`
 	// Base are the limits that the change was made from; nil: whatever they are. Others
 	// than the oracle has are 40001.
-	Base   *PartitionLimits
-	Limits PartitionLimits
+	Base   *PartitionLimits `json:"base"`
+	Limits PartitionLimits  `json:"limits"`
 }
 
 // Equal reports whether two limits demand the same.

@@ -58,10 +58,10 @@ const BootstrapRole object.RoleID = 10
 // ID replace the role that has it, in the Version that they were made from; another one there
 // is 40001. Those without are new.
 type RoleChange struct {
-	Set  []Role
-	Drop []Role
+	Set  []Role `json:"set"`
+	Drop []Role `json:"drop"`
 	// Settings are changed in their order. Those of a role that is dropped are removed.
-	Settings []SettingChange `json:",omitempty"`
+	Settings []SettingChange `json:"settings,omitempty"`
 }
 
 // ApplySettings makes the change of settings; the old ones stay as they are.

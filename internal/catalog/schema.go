@@ -25,14 +25,14 @@ type Schema struct {
 // from must be so still, or it is 40001: the name is free, and the schema, where it is not new,
 // has the Version that is given.
 type SchemaChange struct {
-	Schema Schema        // ID 0: a new one
-	Owner  object.RoleID // of a new one
+	Schema Schema        `json:"schema"` // ID 0: a new one
+	Owner  object.RoleID `json:"owner"`  // of a new one
 }
 
 // SchemaRef names a schema as of one version.
 type SchemaRef struct {
-	ID      object.OID
-	Version uint64
+	ID      object.OID `json:"id"`
+	Version uint64     `json:"version"`
 }
 
 // FirstOID is PostgreSQL's first number of what users make; what is below is the system's.
@@ -57,9 +57,9 @@ func SystemSchemas() []Schema {
 
 // Name is what a table or a definition is called: no two have the same.
 type Name struct {
-	Schema object.OID
-	Name   string
-	Space  Space `json:",omitempty"`
+	Schema object.OID `json:"schema"`
+	Name   string     `json:"name"`
+	Space  Space      `json:"space,omitempty"`
 }
 
 // FullName is the table's name and its schema.

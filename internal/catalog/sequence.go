@@ -63,8 +63,8 @@ func MaxOf(t datum.Type) int64 {
 
 // Position is where a sequence stands: at its last value, or, where that was not called, before it.
 type Position struct {
-	Last   int64
-	Called bool
+	Last   int64 `json:"last"`
+	Called bool  `json:"called"`
 }
 
 // Begin is where a sequence stands that has given out nothing.

@@ -21,11 +21,11 @@ type Setting struct {
 type SettingChange struct {
 	Setting
 	// Remove says that it is removed, without a Name all of that role and database but ShareSetting.
-	Remove bool `json:",omitempty"`
+	Remove bool `json:"remove,omitempty"`
 	// Of is the database that has to have the name still, or it is 40001; 0: any, or none.
-	Of object.OID `json:",omitempty"`
+	Of object.OID `json:"of,omitempty"`
 	// Keep names one more that stays where all are removed.
-	Keep string `json:",omitempty"`
+	Keep string `json:"keep,omitempty"`
 }
 
 // Bounds of settings.

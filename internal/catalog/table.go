@@ -1,9 +1,8 @@
 package catalog
 
 import (
-	"encoding/json"
-
 	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -55,7 +54,7 @@ type Table struct {
 // and of a table that has its first id.
 func (t *Table) UnmarshalJSON(b []byte) error {
 	type plain Table
-	if err := json.Unmarshal(b, (*plain)(t)); err != nil {
+	if err := format.Unmarshal(b, (*plain)(t)); err != nil {
 		return err
 	}
 	if t.Schema == 0 {

@@ -113,6 +113,10 @@ func (t *Transport) acceptHandshake(raw net.Conn) (net.Conn, hello, StreamHandle
 	var refusal string
 	level := slog.LevelWarn
 	switch {
+	case h.version != handshakeVersion:
+		// Both nodes log this text, so it names them. The versions come first, because a long text is cut.
+		refusal = fmt.Sprintf("format versions %d and %d do not match: node %q has version %[1]d, node %[4]q has version %[2]d",
+			h.version, handshakeVersion, h.from, t.cfg.Node)
 	case h.cluster != t.cfg.Cluster:
 		refusal = fmt.Sprintf("this node belongs to cluster %q, the caller to %q", t.cfg.Cluster, h.cluster)
 	case h.to != t.cfg.Node:

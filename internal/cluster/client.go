@@ -28,6 +28,8 @@ type peer struct {
 	node object.NodeID
 	next atomic.Uint32
 	conn [connectionsPerPeer]peerConn
+
+	rejection atomic.Pointer[refusedError] // of the last handshake; nil if it succeeded
 }
 
 // peerConn is one place for a connection; it is dialed when first used and
@@ -152,6 +154,7 @@ func (p *peer) dialSlot(slot *peerConn, done chan struct{}) {
 			c, err = nil, ErrClosed
 		}
 	}
+	p.logRejection(err)
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	slot.dialing = nil
@@ -161,6 +164,19 @@ func (p *peer) dialSlot(slot *peerConn, done chan struct{}) {
 		slot.current, slot.failedAt = c, time.Time{}
 	}
 	close(done)
+}
+
+// logRejection logs why the peer rejected a handshake, unless it gave the same reason the last time.
+// Callers treat such a peer as unreachable and retry, so the reason would otherwise go unnoticed.
+func (p *peer) logRejection(err error) {
+	var refused *refusedError
+	if err == nil {
+		p.rejection.Store(nil)
+	} else if errors.As(err, &refused) {
+		if last := p.rejection.Swap(refused); last == nil || *last != *refused {
+			p.t.cfg.Logger.Warn("a peer rejected this node", "peer", p.node, "reason", refused.reason)
+		}
+	}
 }
 
 func (c *callConn) isDead() bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -108,7 +109,7 @@ func decodeError(from object.NodeID, b []byte) error {
 		return fmt.Errorf("node %s: %s: %w", from, text, ErrUnreachable)
 	case wirePostgres:
 		e := new(pgerror.Error)
-		if err := json.Unmarshal(text, e); err == nil {
+		if err := format.Unmarshal(text, e); err == nil {
 			return e
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -16,15 +17,19 @@ import (
 // with one byte of length): cluster, own node, the node it means to reach, and
 // the purpose. The other side answers with one string: empty for yes, else the
 // reason of its refusal.
+//
+// The version is format.Version. The layout of the handshake must be the same in all versions,
+// so that nodes of different versions can report the mismatch.
 const (
 	handshakeMagic   = "SSMR"
-	handshakeVersion = 1
+	handshakeVersion = byte(format.Version)
 	handshakeTimeout = 5 * time.Second
 
 	purposeCalls = "calls"
 )
 
 type hello struct {
+	version byte // set by readHello; write always sends handshakeVersion
 	cluster string
 	from    object.NodeID
 	to      object.NodeID
@@ -53,9 +58,6 @@ func readHello(r io.Reader) (hello, error) {
 	if string(head[:len(handshakeMagic)]) != handshakeMagic {
 		return h, errors.New("not a connection of an ssmr node")
 	}
-	if v := head[len(handshakeMagic)]; v != handshakeVersion {
-		return h, fmt.Errorf("peer speaks version %d of the cluster protocol, this node speaks %d", v, handshakeVersion)
-	}
 	var fields [4]string
 	for i := range fields {
 		s, err := readShort(r)
@@ -64,7 +66,7 @@ func readHello(r io.Reader) (hello, error) {
 		}
 		fields[i] = s
 	}
-	h = hello{cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2]), purpose: fields[3]}
+	h = hello{version: head[len(handshakeMagic)], cluster: fields[0], from: object.NodeID(fields[1]), to: object.NodeID(fields[2]), purpose: fields[3]}
 	return h, nil
 }
 
@@ -86,6 +88,14 @@ func writeShort(w io.Writer, s string) error {
 	return err
 }
 
+// refusedError is the answer of a node that rejects the handshake.
+type refusedError struct {
+	node   object.NodeID
+	reason string
+}
+
+func (e *refusedError) Error() string { return fmt.Sprintf("refused by %s: %s", e.node, e.reason) }
+
 // greet does the dialing side's part on a new connection.
 func greet(conn net.Conn, h hello) error {
 	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
@@ -96,7 +106,7 @@ func greet(conn net.Conn, h hello) error {
 		return errors.Join(err, unsent)
 	}
 	if refusal != "" {
-		return fmt.Errorf("refused by %s: %s", h.to, refusal)
+		return &refusedError{node: h.to, reason: refusal}
 	}
 	return nil
 }

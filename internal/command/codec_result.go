@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
@@ -211,7 +212,7 @@ func (r *reader) answer() (refusal *Refusal, failure *pgerror.Error) {
 	}
 	if flags&answerFailed != 0 {
 		failure = new(pgerror.Error)
-		if err := json.Unmarshal(r.take(r.uint()), failure); err != nil {
+		if err := format.Unmarshal(r.take(r.uint()), failure); err != nil {
 			r.fail("error of a statement: " + err.Error())
 		}
 	}

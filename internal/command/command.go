@@ -334,8 +334,8 @@ type RaiseFloor struct {
 // yet: it is sent again until there are none. It does nothing where the index is built, or there is none
 // of this number.
 type BuildIndex struct {
-	Table object.TableID
-	Index object.OID
+	Table object.TableID `json:"table"`
+	Index object.OID     `json:"index"`
 }
 
 // BuildPause is the time between two steps of a BuildIndex, in units of what the last one took. It leaves others more than half of

@@ -13,7 +13,8 @@ import (
 
 // Span is a range of object ids, [Start, End), both within one table.
 type Span struct {
-	Start, End object.ID
+	Start object.ID `json:"start"`
+	End   object.ID `json:"end"`
 }
 
 // TableSpan is the range of all objects that a table can have.

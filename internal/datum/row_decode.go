@@ -2,12 +2,14 @@ package datum
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"math"
 	"slices"
 	"unsafe"
 
 	"github.com/cockroachdb/apd/v3"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
@@ -365,11 +367,15 @@ func DecodeTupleLong(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error
 	return decodeTuple(stop, b, into, copied)
 }
 
-// GobEncode implements gob.GobEncoder.
-func (d Datum) GobEncode() ([]byte, error) { return AppendTuple(nil, []Datum{d}), nil }
+// MarshalJSON returns the stored encoding of a tuple of the one value, as a base64 string.
+func (d Datum) MarshalJSON() ([]byte, error) { return json.Marshal(AppendTuple(nil, []Datum{d})) }
 
-// GobDecode implements gob.GobDecoder.
-func (d *Datum) GobDecode(b []byte) error {
+// UnmarshalJSON is the inverse of MarshalJSON.
+func (d *Datum) UnmarshalJSON(text []byte) error {
+	var b []byte
+	if err := format.Unmarshal(text, &b); err != nil {
+		return err
+	}
 	values, err := DecodeTuple(b, nil)
 	if err != nil || len(values) != 1 {
 		return malformed("not one value")

@@ -3,7 +3,6 @@ package notify
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
@@ -19,9 +19,10 @@ import (
 
 // Notification is what a session has said to those who listen.
 type Notification struct {
-	PID              uint32 // of who has said it
-	Channel, Payload string
-	Database         object.OID `json:",omitempty"` // only sessions in it hear; 0: the first one
+	PID      uint32     `json:"pid"` // of who has said it
+	Channel  string     `json:"channel"`
+	Payload  string     `json:"payload"`
+	Database object.OID `json:"database,omitempty"` // only sessions in it hear; 0: the first one
 }
 
 // topic is a channel of one database.
@@ -172,7 +173,7 @@ type numbered struct {
 // handleDeliver takes notifications that another node sends.
 func (c *Channels) handleDeliver(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
 	var d delivery
-	if err := json.Unmarshal(req, &d); err != nil {
+	if err := format.Unmarshal(req, &d); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()

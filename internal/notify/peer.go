@@ -14,8 +14,9 @@ const methodDeliver uint16 = 0x0601
 
 // delivery is some notifications of a node, of which the first has the number First.
 type delivery struct {
-	Incarnation, First uint64
-	List               []Notification
+	Incarnation uint64         `json:"incarnation"`
+	First       uint64         `json:"first"`
+	List        []Notification `json:"list"`
 }
 
 const (

@@ -136,9 +136,9 @@ func (c CommandID) String() string {
 // TransactionID names one attempt of a transaction; an attempt that is made again
 // has another. Sequences are counted by the node that coordinates it.
 type TransactionID struct {
-	Node        NodeID
-	Incarnation uint64
-	Sequence    uint64
+	Node        NodeID `json:"node"`
+	Incarnation uint64 `json:"incarnation"`
+	Sequence    uint64 `json:"sequence"`
 }
 
 // IsZero reports whether the id names nothing.

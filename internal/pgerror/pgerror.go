@@ -13,21 +13,21 @@ import (
 
 // Error is an error with the fields of PostgreSQL's ErrorResponse.
 type Error struct {
-	Code    string // SQLSTATE, five characters
-	Message string
-	Detail  string `json:",omitempty"`
-	Hint    string `json:",omitempty"`
+	Code    string `json:"code"` // SQLSTATE, five characters
+	Message string `json:"message"`
+	Detail  string `json:"detail,omitempty"`
+	Hint    string `json:"hint,omitempty"`
 	// Position is the character in the statement, counted from 1; 0 means none.
-	Position int `json:",omitempty"`
+	Position int `json:"position,omitempty"`
 	// Where is the context, as "COPY t, line 3".
-	Where string `json:",omitempty"`
+	Where string `json:"where,omitempty"`
 
-	Schema     string `json:",omitempty"`
-	Table      string `json:",omitempty"`
-	Column     string `json:",omitempty"`
-	DataType   string `json:",omitempty"`
-	Constraint string `json:",omitempty"`
-	Routine    string `json:",omitempty"`
+	Schema     string `json:"schema,omitempty"`
+	Table      string `json:"table,omitempty"`
+	Column     string `json:"column,omitempty"`
+	DataType   string `json:"data_type,omitempty"`
+	Constraint string `json:"constraint,omitempty"`
+	Routine    string `json:"routine,omitempty"`
 }
 
 // New makes an error with a SQLSTATE and a formatted message.

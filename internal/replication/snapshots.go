@@ -3,7 +3,6 @@ package replication
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -48,11 +47,9 @@ func openSnapshots(group object.GroupID, node object.NodeID, log *logStore) (*sn
 	if err != nil || !found {
 		return s, err
 	}
-	s.current = new(snapshotRecord)
-	if err := json.Unmarshal(value, s.current); err != nil {
+	if s.current, err = decodeSnapshotRecord(value); err != nil {
 		return nil, fmt.Errorf("%w: record of a snapshot: %v", storage.ErrCorrupt, err)
 	}
-	orDefault(&s.current.State, s.current.Index)
 	return s, nil
 }
 
@@ -194,7 +191,7 @@ func (s *snapshotStore) adopt(token []byte, state uint64) error {
 }
 
 func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
-	text, err := json.Marshal(&r)
+	text, err := r.encode()
 	if err != nil {
 		return err
 	}

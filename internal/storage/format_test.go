@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/ssmr/ssmr/internal/format"
 )
 
 func TestNewerFormats(t *testing.T) {
@@ -22,11 +24,11 @@ func TestNewerFormats(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open("dir", Options{FS: fs}); !errors.Is(err, ErrNewerFormat) {
-		t.Errorf("a newer layout gave %v, want ErrNewerFormat", err)
+	if _, err := Open("dir", Options{FS: fs}); !errors.As(err, new(*format.VersionError)) {
+		t.Errorf("a newer layout gave %v, want a VersionError", err)
 	}
 	// It was closed again.
-	if _, err := Open("dir", Options{FS: fs}); !errors.Is(err, ErrNewerFormat) {
+	if _, err := Open("dir", Options{FS: fs}); !errors.As(err, new(*format.VersionError)) {
 		t.Errorf("at the second attempt: %v", err)
 	}
 

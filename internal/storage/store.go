@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -27,14 +28,14 @@ var (
 	ErrLocked = errors.New("storage: folder is in use by another process")
 	// ErrCorrupt is returned when what is on disk is damaged.
 	ErrCorrupt = errors.New("storage: data on disk are damaged")
-	// ErrNewerFormat is returned by Open when a newer version has written the folder.
+	// ErrNewerFormat is returned by Open when a newer version of Pebble has written the files.
 	ErrNewerFormat = errors.New("storage: folder was written by a newer version")
 )
 
 // formatVersion is the version of the layout of keys; formatMajor that of
 // Pebble's files.
 const (
-	formatVersion = 1
+	formatVersion = format.Version
 	formatMajor   = pebble.FormatValueSeparation
 )
 
@@ -68,7 +69,7 @@ type Store struct {
 }
 
 // Open opens or creates the store in a folder. The error is ErrLocked,
-// ErrNewerFormat or ErrCorrupt where one of these is the reason.
+// a *format.VersionError, ErrNewerFormat or ErrCorrupt where one of these is the reason.
 func Open(dir string, opts Options) (*Store, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -198,10 +199,7 @@ func (s *Store) prepare() error {
 	if len(value) != 4 {
 		return fmt.Errorf("%w: %s: format version of %d bytes", ErrCorrupt, s.dir, len(value))
 	}
-	if v := binary.BigEndian.Uint32(value); v > formatVersion {
-		return fmt.Errorf("%w: %s has layout %d, this version knows up to %d", ErrNewerFormat, s.dir, v, formatVersion)
-	}
-	return nil
+	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
 }
 
 // removeLeftovers removes table files that a crash has kept from being ingested, and

@@ -2,9 +2,10 @@ package trace
 
 import (
 	"bufio"
-	"encoding/json"
 	"fmt"
 	"io"
+
+	"github.com/ssmr/ssmr/internal/format"
 )
 
 // readLine bounds a line that is read, in bytes. What Recorder writes is shorter.
@@ -35,14 +36,19 @@ func (r *Reader) Next() (*Line, error) {
 			continue
 		}
 		l := new(Line)
-		switch err := json.Unmarshal(text, l); {
+		switch err := format.Unmarshal(text, l); {
 		case torn != nil && (err != nil || l.Trace == nil):
 			return nil, torn
 		case err != nil:
+			if err := r.checkVersion(format.PeekVersion(text, "trace", "version")); err != nil {
+				return nil, err
+			}
 			torn = fmt.Errorf("trace: line %d: %w", r.line, err)
 			continue
-		case l.Trace != nil && l.Trace.Version > Version:
-			return nil, fmt.Errorf("trace: line %d: version %d is newer than this program, which knows %d", r.line, l.Trace.Version, Version)
+		case l.Trace != nil:
+			if err := r.checkVersion(l.Trace.Version); err != nil {
+				return nil, err
+			}
 		}
 		return l, nil
 	}
@@ -50,4 +56,11 @@ func (r *Reader) Next() (*Line, error) {
 		return nil, fmt.Errorf("trace: line %d: %w", r.line+1, err)
 	}
 	return nil, io.EOF
+}
+
+func (r *Reader) checkVersion(version int) error {
+	if version > Version {
+		return fmt.Errorf("trace: line %d: version %d is newer than this program, which knows %d", r.line, version, Version)
+	}
+	return nil
 }

@@ -221,40 +221,44 @@ func pgSettings(r *rows) {
 
 // Activity is a session, as pg_stat_activity has it. Its times are microseconds since 2000-01-01 UTC; 0 is NULL.
 type Activity struct {
-	PID         int32
-	User        string
-	Database    string     // as the client has named it
-	DatabaseOID object.OID // 0: the first one
-	Client      string     // its address
-	TLS, Cipher string     // empty: it is not encrypted
-	Application string
-	Began       int64
+	PID         int32      `json:"pid"`
+	User        string     `json:"user"`
+	Database    string     `json:"database"`     // as the client has named it
+	DatabaseOID object.OID `json:"database_oid"` // 0: the first one
+	Client      string     `json:"client"`       // its address
+	TLS         string     `json:"tls"`
+	Cipher      string     `json:"cipher"` // empty: it is not encrypted
+	Application string     `json:"application"`
+	Began       int64      `json:"began"`
 	// State is "active", "idle", "idle in transaction" or "idle in transaction (aborted)".
-	State         string
-	Changed       int64  // the state
-	Query         string // that is executed, or was last
-	QueryBegan    int64
-	InTransaction int64 // since when; zero: it is in none
+	State         string `json:"state"`
+	Changed       int64  `json:"changed"` // the state
+	Query         string `json:"query"`   // that is executed, or was last
+	QueryBegan    int64  `json:"query_began"`
+	InTransaction int64  `json:"in_transaction"` // since when; zero: it is in none
 	// Transaction is the one that it is in, or was last, as locks name it.
-	Transaction object.TransactionID
+	Transaction object.TransactionID `json:"transaction"`
 	// Building is the index or the constraint that the session is building; nil: none.
-	Building *Building
+	Building *Building `json:"building"`
 	// Copying is the COPY that it executes; zero: none.
-	Copying Copying `json:",omitzero"`
+	Copying Copying `json:"copying,omitzero"`
 }
 
 // Building tells how far a session is with building an index, or checking a constraint, over rows that there are.
 type Building struct {
-	Table, Index   uint32 // their numbers
-	Command        string // CREATE INDEX
-	Rows, RowsDone int64  // Rows is about right; 0: it is not known
+	Table    uint32 `json:"table"`
+	Index    uint32 `json:"index"`   // their numbers
+	Command  string `json:"command"` // CREATE INDEX
+	Rows     int64  `json:"rows"`
+	RowsDone int64  `json:"rows_done"` // Rows is about right; 0: it is not known
 }
 
 // Copying tells how far a COPY is.
 type Copying struct {
-	Command     string // COPY FROM or COPY TO
-	Table       uint32 // its number; 0 for a query
-	Bytes, Rows int64
+	Command string `json:"command"` // COPY FROM or COPY TO
+	Table   uint32 `json:"table"`   // its number; 0 for a query
+	Bytes   int64  `json:"bytes"`
+	Rows    int64  `json:"rows"`
 }
 
 // ofSession sets the columns that say which session a row is about.

@@ -1,19 +1,19 @@
 package statistics
 
 import (
-	"bytes"
 	"encoding/binary"
-	"encoding/gob"
+	"encoding/json"
 	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strconv"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// folder has a file for each table, named by its oid: a Table as a gob, and a checksum. Files are not synced: one that a
+// folder has a file for each table, named by its oid: a Table as JSON, and a checksum. Files are not synced: one that a
 // crash has damaged is left out. The empty name keeps nothing.
 type folder string
 
@@ -25,11 +25,11 @@ func (f folder) write(table object.OID, t *Table) error {
 	if f == "" {
 		return nil
 	}
-	var b bytes.Buffer
-	if err := errors.Join(gob.NewEncoder(&b).Encode(t), os.MkdirAll(string(f), 0o700)); err != nil {
+	b, err := json.Marshal(t)
+	if err := errors.Join(err, os.MkdirAll(string(f), 0o700)); err != nil {
 		return err
 	}
-	return os.WriteFile(f.path(table), binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes())), 0o600)
+	return os.WriteFile(f.path(table), binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0o600)
 }
 
 func (f folder) remove(table object.OID) {
@@ -50,7 +50,7 @@ func (f folder) read() map[object.OID]*Table {
 		table, t := object.OID(oid), new(Table)
 		b, _ := os.ReadFile(f.path(table))
 		end := len(b) - crc32.Size
-		if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || gob.NewDecoder(bytes.NewReader(b[:end])).Decode(t) != nil {
+		if end < 0 || crc32.ChecksumIEEE(b[:end]) != binary.BigEndian.Uint32(b[end:]) || format.Unmarshal(b[:end], t) != nil {
 			f.remove(table)
 			continue
 		}

@@ -10,36 +10,36 @@ import (
 
 // Table is what is known of a table.
 type Table struct {
-	ID      object.TableID
-	Schema  object.SchemaVersion // of the table that was sampled
-	Count   float64              // rows that it had
-	Columns []Column             // in the order of the table's
+	ID      object.TableID       `json:"id"`
+	Schema  object.SchemaVersion `json:"schema"`  // of the table that was sampled
+	Count   float64              `json:"count"`   // rows that it had
+	Columns []Column             `json:"columns"` // in the order of the table's
 	// Rows are some of the sample, from all over the table.
-	Rows [][]datum.Datum
+	Rows [][]datum.Datum `json:"rows"`
 	// Bytes is about what all this takes in memory.
-	Bytes int64
+	Bytes int64 `json:"bytes"`
 }
 
 // Column is what is known of a column.
 type Column struct {
-	Name string
-	Type uint32 // its oid
+	Name string `json:"name"`
+	Type uint32 `json:"type"` // its oid
 	// Unknown says that the sample is older than the column: Distinct is a guess, and Table.Rows have NULL for it.
-	Unknown bool
+	Unknown bool `json:"unknown"`
 
-	Nulls    float64 // their share of the rows
-	Width    float64 // bytes of the others, mean
-	Distinct float64 // number of different values, without NULL
+	Nulls    float64 `json:"nulls"`    // their share of the rows
+	Width    float64 `json:"width"`    // bytes of the others, mean
+	Distinct float64 `json:"distinct"` // number of different values, without NULL
 	// Common are the most frequent values, with their shares of the rows, the most frequent first.
-	Common []Common
+	Common []Common `json:"common"`
 	// Bounds are values in ascending order. Between each two lie as many of the rows that have no common value.
-	Bounds []datum.Datum
+	Bounds []datum.Datum `json:"bounds"`
 }
 
 // Common is a frequent value.
 type Common struct {
-	Value datum.Datum
-	Share float64
+	Value datum.Datum `json:"value"`
+	Share float64     `json:"share"`
 }
 
 const (

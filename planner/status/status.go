@@ -87,22 +87,23 @@ type Size struct {
 
 // Policy is a row of ssmr.policies: a policy as one node has it.
 type Policy struct {
-	Node    object.NodeID
-	Name    string
-	Kind    string // builtin, plugin
-	Static  bool
-	Program string // of a plugin, as are all that follow
-	Version string // as it says itself
-	SHA256  string
-	State   string // ready, starting, failed
-	Error   string // "" where there is none
-	PID     int    // 0: it does not run
-	Calls   int64
-	Errors  int64 // calls without an answer in time, or with a wrong one
+	Node    object.NodeID `json:"node"`
+	Name    string        `json:"name"`
+	Kind    string        `json:"kind"` // builtin, plugin
+	Static  bool          `json:"static"`
+	Program string        `json:"program"` // of a plugin, as are all that follow
+	Version string        `json:"version"` // as it says itself
+	SHA256  string        `json:"sha256"`
+	State   string        `json:"state"` // ready, starting, failed
+	Error   string        `json:"error"` // "" where there is none
+	PID     int           `json:"pid"`   // 0: it does not run
+	Calls   int64         `json:"calls"`
+	Errors  int64         `json:"errors"` // calls without an answer in time, or with a wrong one
 	// FallBacks counts objects that the table's fall-back has placed.
-	FallBacks     int64
-	Restarts      int64
-	Mean, Slowest time.Duration // of calls
+	FallBacks int64         `json:"fall_backs"`
+	Restarts  int64         `json:"restarts"`
+	Mean      time.Duration `json:"mean"`
+	Slowest   time.Duration `json:"slowest"` // of calls
 }
 
 // Transaction is a row of ssmr.transactions: what one partition knows of one
@@ -122,16 +123,16 @@ type Transaction struct {
 
 // Lock is a row of ssmr.locks.
 type Lock struct {
-	Partition object.PartitionID // 0: a table as a whole is locked, by nodes
-	Table     object.TableID
+	Partition object.PartitionID `json:"partition"` // 0: a table as a whole is locked, by nodes
+	Table     object.TableID     `json:"table"`
 	// Span is what is locked: a single object where End is empty, all of the table
 	// where both are.
-	Span command.Span
-	Mode string
+	Span command.Span `json:"span"`
+	Mode string       `json:"mode"`
 	// Transaction holds it, or waits for it; zero: a command outside of transactions
 	// waits.
-	Transaction object.TransactionID
-	Granted     bool
+	Transaction object.TransactionID `json:"transaction"`
+	Granted     bool                 `json:"granted"`
 }
 
 // Group is a row of ssmr.groups.
@@ -144,7 +145,7 @@ type Group struct {
 
 // Counter is a row of ssmr.counters.
 type Counter struct {
-	Node  object.NodeID
-	Name  string // commands_one_partition, conflicts, ...
-	Value int64
+	Node  object.NodeID `json:"node"`
+	Name  string        `json:"name"` // commands_one_partition, conflicts, ...
+	Value int64         `json:"value"`
 }

@@ -88,8 +88,8 @@ func (c *Counter) turn(now time.Time) {
 
 // Group is how many commands a second a group gets.
 type Group struct {
-	Group             []byte // its id (catalog.Table.DirectoryID)
-	CommandsPerSecond float64
+	Group             []byte  `json:"group"` // its id (catalog.Table.DirectoryID)
+	CommandsPerSecond float64 `json:"commands_per_second"`
 }
 
 // Groups tells of the groups that get the most commands, in no order.
