@@ -18,12 +18,15 @@ type RowCheck struct {
 	Cond     expr.Expr
 }
 
-// RefuseRow returns the error of the first check of row level security that the row in env does not pass (42501): of the
-// checks of a row that exists, or of those of a new one. As in PostgreSQL, NULL does not pass.
+// RefuseRow returns the error of the first check that the row in env does not pass. As in PostgreSQL, NULL does not pass.
+//
+// A new row is tested against the row security policies (42501). An existing row, which ON CONFLICT DO UPDATE has found, is
+// also tested against the conditions of the views (55000). It may be hidden from the client, so the caller must run this
+// test before it evaluates any of the statement's own expressions on that row.
 func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) error {
 	for i := range checks {
 		c := &checks[i]
-		if c.View != "" || c.Existing != existing {
+		if c.Existing != existing || c.View != "" && !existing {
 			continue
 		}
 		ok, null, err := expr.EvalBool(c.Cond, env)
@@ -32,6 +35,9 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 		}
 		if ok && !null {
 			continue
+		}
+		if c.View != "" {
+			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "conflicting row is not visible through view \"%s\"", c.View)
 		}
 		which := "policy"
 		if c.Policy != "" {
@@ -51,7 +57,7 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 func RefuseInView(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
 	for i := range checks {
 		c := &checks[i]
-		if c.View == "" {
+		if c.View == "" || c.Existing {
 			continue
 		}
 		ok, null, err := expr.EvalBool(c.Cond, env)

@@ -85,6 +85,11 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err := target.asOwner(func() error { return b.insertSecurity(n, r.read || ins.reads) }); err != nil {
 		return nil, err
 	}
+	if n.Updates != nil {
+		n.Updates.Visible = ins.visible
+	} else {
+		n.Program.Checks = append(n.Program.Checks, ins.visible...)
+	}
 	switch {
 	case n.Conflict == command.ConflictFails:
 		n.Security = append(n.Security, target.checks...)
@@ -157,6 +162,8 @@ type inserter struct {
 	target  *written // as the statement names it
 	targets []int    // the columns that values are given for, in their order
 	reads   bool     // ON CONFLICT names columns or a constraint
+	// visible are the conditions of the target's views, as checks of the row that ON CONFLICT DO UPDATE finds.
+	visible []command.RowCheck
 	// defaults are the columns' defaults once they have been needed.
 	defaults map[int]expr.Expr
 }
@@ -493,6 +500,12 @@ func (n *inserter) conflict(p *plan.Insert) error {
 	inPlace, err := a.inPlace(arbiter, base)
 	if err != nil {
 		return err
+	}
+	for _, check := range n.target.conditions {
+		check.Existing = true
+		n.visible = append(n.visible, check)
+		n.binder.repeats(check.Cond) // CHECK OPTION may evaluate the same subqueries
+		inPlace = inPlace && optimize.Remote(check.Cond)
 	}
 	if inPlace && !a.asks(where) && !n.target.asks {
 		p.Program.ConflictFilter = where

@@ -209,17 +209,15 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := drop{binder: b}
+	d, actor := drop{binder: b}, b.Config.Catalog.Actor(b.Config.Role)
 	d.defaultsOf(roles)
 	for _, e := range b.ownEntries() {
 		if !slices.Contains(roles, e.Owner) || e.Class == catalog.DatabaseClass { // databases stay, as in PostgreSQL
 			others := slices.DeleteFunc(slices.Clone(roles), func(r object.RoleID) bool { return r == e.Owner })
 			if slices.ContainsFunc(others, e.Grants) {
-				next := *e
-				for _, r := range others {
-					next.Deny(r)
+				if err := d.revokeAll(actor, e, others); err != nil {
+					return nil, d.Denied(err)
 				}
-				d.spec.Entries = append(d.spec.Entries, next)
 			}
 			continue
 		}
@@ -242,18 +240,48 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 	p, err := d.plan("DROP OWNED", s.Cascade)
 	if err == nil {
 		root := p.Root.(*plan.Drop)
-		root.Altered = d.freePolicies(roles, root.Reduced)
+		d.freePolicies(actor, roles, root)
 	}
 	return p, err
 }
 
-// freePolicies takes roles out of the policies of the database's tables that stay. A policy that is for nobody else
-// goes. A table that is among the reduced ones changes once, with that.
-func (d *drop) freePolicies(roles []object.RoleID, reduced []*plan.AlterTable) (changes []catalog.Change) {
+// revokeAll revokes the privileges that roles have on an object. If the actor does not own the object, it revokes only
+// the privileges that its own REVOKE ALL would.
+func (d *drop) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []object.RoleID) error {
+	if actor.Owns(e) {
+		next := *e
+		for _, r := range roles {
+			next.Deny(r)
+		}
+		d.spec.Entries = append(d.spec.Entries, next)
+		return nil
+	}
+	snap := d.Config.Catalog
+	next, warnings, err := actor.Grant(e, &catalog.Grant{Revoke: true, Name: snap.NameOf(e), Roles: roles,
+		Rights: e.Class.All(), All: true, Table: snap.TableByOID(e.OID), Cascade: true})
+	if err != nil {
+		return err
+	}
+	for _, w := range warnings {
+		d.notices = append(d.notices, plan.Notice{Code: w.Code, Message: w.Message})
+	}
+	d.spec.Entries = append(d.spec.Entries, next)
+	return nil
+}
+
+// freePolicies removes roles from the row security policies of the tables that root does not drop. A policy with no
+// other role is dropped. The policies of a table that the actor does not own stay as they are, with a warning: otherwise
+// a role could free itself from a restrictive policy.
+func (d *drop) freePolicies(actor *catalog.Actor, roles []object.RoleID, root *plan.Drop) {
 	ours := func(r object.RoleID) bool { return slices.Contains(roles, r) }
-	for _, t := range d.Config.Catalog.Tables {
+	reduced := root.Reduced
+	for _, t := range slices.SortedFunc(maps.Values(d.Config.Catalog.Tables), func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) {
 		if !slices.ContainsFunc(roles, t.Security.Mentions) || d.Config.Catalog.SchemaByID(t.Schema) == nil ||
 			slices.ContainsFunc(d.spec.Tables, func(r catalog.TableRef) bool { return r.ID == t.ID }) {
+			continue
+		}
+		if !actor.Owns(d.Config.Catalog.Entry(t.OID, catalog.TableClass)) {
+			root.Notices = append(root.Notices, d.keptInPolicies(t, roles)...)
 			continue
 		}
 		next := clone(t)
@@ -261,7 +289,7 @@ func (d *drop) freePolicies(roles []object.RoleID, reduced []*plan.AlterTable) (
 			next = reduced[at].Spec.Table
 		} else {
 			d.Use(t)
-			changes = append(changes, catalog.Change{Base: refOf(t), Table: next})
+			root.Altered = append(root.Altered, catalog.Change{Base: refOf(t), Table: next})
 		}
 		for i := range next.Security.Policies {
 			p := &next.Security.Policies[i]
@@ -269,8 +297,19 @@ func (d *drop) freePolicies(roles []object.RoleID, reduced []*plan.AlterTable) (
 		}
 		next.Security.Policies = slices.DeleteFunc(next.Security.Policies, func(p catalog.RowPolicy) bool { return len(p.Roles) == 0 })
 	}
-	slices.SortFunc(changes, func(a, b catalog.Change) int { return cmp.Compare(a.Base.ID, b.Base.ID) })
-	return changes
+}
+
+// keptInPolicies returns a warning for each of the roles in each of a table's row security policies.
+func (d *drop) keptInPolicies(t *catalog.Table, roles []object.RoleID) (warnings []plan.Notice) {
+	for _, r := range roles {
+		for i := range t.Security.Policies {
+			if p := &t.Security.Policies[i]; slices.Contains(p.Roles, r) {
+				warnings = append(warnings, plan.Notice{Code: pgerror.PrivilegeNotRevoked, Message: fmt.Sprintf(
+					`role "%s" could not be removed from policy "%s" for table "%s"`, d.Config.Catalog.RoleByID(r).Name, p.Name, t.Name)})
+			}
+		}
+	}
+	return warnings
 }
 
 // defaultsOf drops the default privileges that roles have set in the database, and takes from them those that others

@@ -1,7 +1,6 @@
 package deparse
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/datum"
@@ -113,7 +112,7 @@ func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string
 		x, err := expr.NewOperator(op, w.bound(e), expr.NewColumn(0, types[0], ""))
 		if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
 			left = w.text(call.Args[0], err)
-			if _, plain := call.Args[0].(*expr.Column); !plain && needsParentheses(e) {
+			if _, converted := call.Args[0].(*expr.Cast); !converted && needsParentheses(e) {
 				left = "(" + left + ")"
 			}
 		}
@@ -131,13 +130,12 @@ func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string
 	return "(" + left + " " + op + " " + w.inner(s) + ")"
 }
 
-// needsParentheses reports whether a comparison that follows an expression might take only a part of it.
+// needsParentheses reports whether PostgreSQL puts an expression in parentheses when it is compared with a subquery. It
+// omits them only around names, constants and expressions that are written like function calls.
 func needsParentheses(e ast.Expr) bool {
-	switch e := e.(type) {
-	case *ast.ColumnRef, *ast.Literal, *ast.Call, *ast.Cast, *ast.Coalesce, *ast.Case, *ast.Unary:
+	switch e.(type) {
+	case *ast.ColumnRef, *ast.Literal, *ast.Value, *ast.Call, *ast.Cast, *ast.Coalesce, *ast.NullIf, *ast.MinMax, *ast.Case, *ast.Array, *ast.Subscript:
 		return false
-	case *ast.Binary:
-		return !slices.Contains([]string{"+", "-", "*", "/", "%", "^"}, e.Op.Name)
 	}
 	return true
 }

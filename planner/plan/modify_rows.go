@@ -64,6 +64,8 @@ type Upsert struct {
 	// Assign and Where are what DO UPDATE says. They are over the row that Insert.Program.Set is over.
 	Assign []command.Assignment
 	Where  expr.Expr
+	// Visible are the conditions of the views that the statement writes through. The existing row must meet them.
+	Visible []command.RowCheck
 }
 
 // Updated makes the row of Updates for an object that is there. was has its columns and its system columns, excluded the
@@ -72,13 +74,16 @@ func (n *Insert) Updated(env *expr.Env, was, excluded []datum.Datum) ([]datum.Da
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = slices.Concat(was, excluded)
+	if err := command.RefuseRow(n.Program.Checks, true, env, n.Table.Name); err != nil {
+		return nil, err
+	}
+	if err := command.RefuseRow(n.Updates.Visible, true, env, n.Table.Name); err != nil {
+		return nil, err
+	}
 	if f := n.Updates.Where; f != nil {
 		if ok, _, err := expr.EvalBool(f, env); err != nil || !ok {
 			return nil, err
 		}
-	}
-	if err := command.RefuseRow(n.Program.Checks, true, env, n.Table.Name); err != nil {
-		return nil, err
 	}
 	row := slices.Concat(was, was[:len(n.Table.Columns)])
 	for _, s := range n.Updates.Assign {

@@ -59,11 +59,10 @@ func (o *Writing) conflict(c *Cell) error {
 		return err
 	}
 	w.Env.Row = w.Double
-	ok, err := w.Holds(o.Prog.ConflictFilter)
-	if err != nil || !ok {
+	if err := command.RefuseRow(o.Prog.Checks, true, &w.Env, o.Table.Desc.Name); err != nil {
 		return err
 	}
-	if err := command.RefuseRow(o.Prog.Checks, true, &w.Env, o.Table.Desc.Name); err != nil {
+	if ok, err := w.Holds(o.Prog.ConflictFilter); err != nil || !ok {
 		return err
 	}
 	return o.update(c)

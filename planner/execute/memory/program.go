@@ -217,10 +217,11 @@ func (m *machine) create(cmd *command.Write, target *command.Target, o stored, e
 		return err
 	}
 	both := append(slices.Clone(row), excluded...)
-	if ok, err := m.passes(m.prog.ConflictFilter, both); err != nil || !ok {
+	m.env.Row = both
+	if err := command.RefuseRow(m.prog.Checks, true, &m.env, m.t.Name); err != nil {
 		return err
 	}
-	if err := command.RefuseRow(m.prog.Checks, true, &m.env, m.t.Name); err != nil {
+	if ok, err := m.passes(m.prog.ConflictFilter, both); err != nil || !ok {
 		return err
 	}
 	changed, err := m.set(both, row)

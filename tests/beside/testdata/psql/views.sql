@@ -53,6 +53,10 @@ CREATE VIEW v24 AS SELECT (array_agg(title ORDER BY pages))[1] AS first, (max(ta
 \sv v24
 CREATE VIEW v25 AS SELECT t.a FROM (SELECT 1 AS a UNION SELECT pages AS b FROM book UNION SELECT pages + 1 FROM book) t WHERE t.a + 1 IN (SELECT 1 UNION SELECT 2);
 \sv v25
+CREATE VIEW compared AS SELECT 1 AS one FROM book WHERE -pages IN (SELECT 1) OR pages & 1 < ALL (SELECT 1.5) OR nullif(pages, 1) IN (SELECT 1)
+  OR tags[1] IN (SELECT title) OR (SELECT 1) IN (SELECT 2) OR current_date IN (SELECT current_date);
+\sv compared
+DROP VIEW compared;
 \d+ v3
 CREATE TABLE listed (kind varchar(9) CHECK (kind IN ('a', 'b')), word text CHECK (word NOT IN ('a', 'b')), tags text[] CHECK (tags[1] <> 'a' AND tags[1:2] <> '{}'));
 SELECT pg_get_constraintdef(oid), pg_get_constraintdef(oid, true) FROM pg_constraint WHERE conrelid = 'listed'::regclass ORDER BY conname;
