@@ -186,7 +186,7 @@ type Binder struct {
 	// naming is set while a condition of a policy is bound, conditions are those that were, and
 	// expanding the tables whose conditions are being bound now.
 	naming      *naming
-	conditions  map[*catalog.Condition]expr.Expr
+	conditions  map[boundCondition]expr.Expr
 	expanding   []*catalog.Table
 	relabelling *relabelling // nil as a rule
 	// filled is the table that CREATE TABLE AS has made. Its query does not find it: the name may mean another one there.
@@ -200,6 +200,8 @@ type Binder struct {
 	hiddenAt expr.Index
 	// where are the positions of columns, for errors that are found late.
 	where map[*expr.Column]int
+	// viewLocks is the privilege that FOR UPDATE needs on each view in FROM.
+	viewLocks map[*logical.Subquery]catalog.Need
 	// changes says that WITH has statements that change data: a query finds the rows of all then.
 	changes bool
 	// checking says that the view which is written through, or one above it, has CHECK OPTION.

@@ -89,18 +89,11 @@ func (b *Binder) mayLock(t *logical.Table) (err error) {
 // lockedTables are the tables in FROM that a clause means: all, or those that it names.
 func (b *Binder) lockedTables(l *ast.Locking, from *source) ([]*logical.Table, error) {
 	words := lockWords[l.Strength]
-	var tables []*logical.Table
 	if len(l.Of) == 0 {
-		for _, r := range from.scope.relations {
-			b.needView(r)
-			t, err := lockable(r.rows, words, false)
-			if err != nil {
-				return nil, pgerror.As(err).At(l.Position())
-			}
-			tables = append(tables, t...)
-		}
-		return tables, nil
+		tables, err := b.lockable(from.rows, words, false)
+		return tables, At(err, l)
 	}
+	var tables []*logical.Table
 	for _, name := range l.Of {
 		if name.Schema != "" || name.Catalog != "" {
 			return nil, pgerror.New(pgerror.SyntaxError, "%s must specify unqualified relation names", words).At(name.Position())
@@ -109,8 +102,7 @@ func (b *Binder) lockedTables(l *ast.Locking, from *source) ([]*logical.Table, e
 		if i < 0 {
 			return nil, pgerror.New(pgerror.UndefinedTable, "relation \"%s\" in %s clause not found in FROM clause", name.Name, words).At(name.Position())
 		}
-		b.needView(from.scope.relations[i])
-		t, err := lockable(from.scope.relations[i].rows, words, true)
+		t, err := b.lockable(from.scope.relations[i].rows, words, true)
 		if err != nil {
 			return nil, pgerror.As(err).At(name.Position())
 		}
@@ -119,32 +111,28 @@ func (b *Binder) lockedTables(l *ast.Locking, from *source) ([]*logical.Table, e
 	return tables, nil
 }
 
-// needView notes what is needed to lock the rows behind a view.
-func (b *Binder) needView(r *relation) {
-	if r.view != 0 {
-		b.Need(r.view, privilege.Update)
-	}
-}
-
 // lockable are the tables that a relation is, or has its rows from. Where it is named it has to have
-// some.
-func lockable(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
+// some. It notes the privilege that is needed on each view on the way.
+func (b *Binder) lockable(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
 	what := ""
 	switch r := r.(type) {
 	case *logical.Table:
 		return []*logical.Table{r}, nil
 	case *logical.Join:
-		left, err := lockable(r.Left, words, false)
+		left, err := b.lockable(r.Left, words, false)
 		if err != nil {
 			return nil, err
 		}
-		right, err := lockable(r.Right, words, false)
+		right, err := b.lockable(r.Right, words, false)
 		return append(left, right...), err
 	case *logical.Subquery:
 		if q := r.Query; q.Grouped || q.Distinct {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with GROUP BY or DISTINCT clause", words)
 		}
-		return lockable(r.Query.From, words, false)
+		if need, isView := b.viewLocks[r]; isView {
+			b.note(need)
+		}
+		return b.lockable(r.Query.From, words, false)
 	case *logical.SetOperation:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with UNION/INTERSECT/EXCEPT", words)
 	case *logical.Windows:

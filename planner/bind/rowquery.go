@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -25,8 +26,11 @@ const maxExpanding = 100
 // naming is what the names in a condition of a policy mean. With noting they are looked up, and noted.
 type naming struct {
 	noting bool
-	tables []catalog.NamedTable // see catalog.Condition.Names
-	edits  []edit               // of the text of a view's query
+	// belowNoting says that the text belongs to a view or policy that a definition with noting reads. The definition does
+	// not depend on the columns that this text reads, so they must not count as its own needs.
+	belowNoting bool
+	tables      []catalog.NamedTable // see catalog.Condition.Names
+	edits       []edit               // of the text of a view's query
 	// literal is told what each quoted literal is read as; nil as a rule.
 	literal func(*ast.Literal, datum.Datum, datum.Type)
 }
@@ -138,8 +142,16 @@ func (n *naming) noteColumns(needs []catalog.Need) {
 	}
 }
 
+// boundCondition identifies a policy's condition as it was bound for one role. Its subqueries are subject to that role's
+// privileges and policies, so it cannot be reused for another role.
+type boundCondition struct {
+	condition *catalog.Condition
+	owner     object.OID // as in Binder
+}
+
 // policyCondition is a condition of a policy as an expression over the table's rows; nil is none.
 func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.Expr, error) {
+	key := boundCondition{c, b.owner}
 	switch {
 	case c == nil:
 		return nil, nil
@@ -148,8 +160,8 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 			return nil, err
 		}
 		return expr.Decode(c.Expr)
-	case b.conditions[c] != nil:
-		return b.conditions[c], nil
+	case b.conditions[key] != nil:
+		return b.conditions[key], nil
 	case slices.Contains(b.expanding, t):
 		return nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.Name)
 	case len(b.expanding) == maxExpanding:
@@ -175,9 +187,9 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 		x = is.Arg // only what is true lets a row through
 	}
 	if b.conditions == nil {
-		b.conditions = map[*catalog.Condition]expr.Expr{}
+		b.conditions = map[boundCondition]expr.Expr{}
 	}
-	b.conditions[c] = x
+	b.conditions[key] = x
 	return x, nil
 }
 

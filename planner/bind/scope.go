@@ -31,7 +31,6 @@ type relation struct {
 	hiddenBy string // the table's name where an alias hides it
 	columns  []scopeColumn
 	read     bool             // the statement reads columns of it
-	view     object.OID       // 0: it is none
 	scalar   bool             // a function's values: its name means them, too
 	rows     logical.Relation // nil: those of a join
 	found    *expr.Column     // of a query in FROM: see missingRow

@@ -34,8 +34,12 @@ func (b *Binder) fromView(f *source, t *catalog.Table, e *ast.Table) (logical.Re
 	if err != nil {
 		return nil, err
 	}
-	r.view = t.OID
-	return f.add(r, &logical.Subquery{Base: first, Query: q.meaning}), nil
+	rows := &logical.Subquery{Base: first, Query: q.meaning}
+	if b.viewLocks == nil {
+		b.viewLocks = map[*logical.Subquery]catalog.Need{}
+	}
+	b.viewLocks[rows] = catalog.Need{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.owner}
+	return f.add(r, rows), nil
 }
 
 // viewColumns are the columns of a view, whose query has its own from base on.
@@ -99,8 +103,9 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 	b.expanding = append(b.expanding, t)
 	leave := b.apart(b.relabelling.watch(&naming{tables: v.Names}, b.expanding), expr.NewLiterals(format))
 	owner, conditions := b.owner, b.conditions
-	if b.conditions = nil; !v.Invoker {
-		b.owner = t.OID
+	b.owner, b.conditions = t.OID, nil
+	if v.Invoker && !b.naming.belowNoting {
+		b.owner = 0 // the current role, even below a view that runs as its owner
 	}
 	return stmt.(*ast.Select), func() {
 		leave()
@@ -138,6 +143,7 @@ func (b *Binder) sameColumns(t *catalog.Table, q *query) error {
 // is returned ends that.
 func (b *Binder) apart(n *naming, literals *expr.Literals) (back func()) {
 	with, around, read, params := b.with, b.naming, b.literals, b.params
+	n.belowNoting = around != nil && (around.noting || around.belowNoting)
 	b.with, b.naming, b.literals, b.params = nil, n, literals, expr.NewParamTypes(nil)
 	return func() { b.with, b.naming, b.literals, b.params = with, around, read, params }
 }
