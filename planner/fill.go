@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -55,7 +57,7 @@ func (r *running) fillOnce(ctx context.Context) error {
 	r.s.alone = false
 	defer func() { r.s.alone = alone }()
 	into := &ast.Insert{Fills: true}
-	tag, filled := "", true
+	tag, filled, owner := "", true, r.s.role()
 	switch st := r.st.tree.(type) {
 	case *ast.CreateSchema:
 		return r.makeSchema(ctx, st)
@@ -87,13 +89,16 @@ func (r *running) fillOnce(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err = r.part(ctx, &ast.Truncate{Tables: []ast.Table{{Name: st.Name}}, Refresh: true}); err != nil {
+		emptied, err := r.part(ctx, &ast.Truncate{Tables: []ast.Table{{Name: st.Name}}, Refresh: true})
+		if err != nil {
 			return err
 		}
-		into.Table.Name, tag, filled = st.Name, made.plan.Tag, !st.Empty
+		view := emptied.plan.Tables[0]
+		into.Table.Name = ast.TableName{Schema: r.s.known().SchemaName(view.Schema), Name: view.Name}
+		tag, filled, owner = made.plan.Tag, !st.Empty, r.s.known().Entry(view.OID, catalog.TableClass).Owner
 	}
 	if filled {
-		in, err := r.part(ctx, into)
+		in, err := r.insertRows(ctx, into, owner)
 		if err != nil {
 			return err
 		}
@@ -103,6 +108,19 @@ func (r *running) fillOnce(ctx context.Context) error {
 	}
 	r.result, r.columns = &kept{tag: tag}, nil
 	return nil
+}
+
+// insertRows executes the INSERT that fills a relation. The query of a materialized view is its owner's code, whoever
+// refreshes the view, so it runs as the owner in a restricted operation.
+func (r *running) insertRows(ctx context.Context, into *ast.Insert, owner object.RoleID) (in *filledPart, err error) {
+	if into.Source != nil { // CREATE TABLE AS
+		return r.part(ctx, into)
+	}
+	err = r.s.runAs(owner, securityRestricted, func() (err error) {
+		in, err = r.part(ctx, into)
+		return err
+	})
+	return in, err
 }
 
 // part executes one of the statements.

@@ -24,22 +24,18 @@ func (r *running) makeSchema(ctx context.Context, create *ast.CreateSchema) erro
 	defer s.takeBack(&before)
 	path, _ := s.value("search_path")
 	s.lend(before, "search_path", expr.QuoteIdent(schema.Schema.Name)+", "+path)
-	if owner := s.known().RoleByID(schema.Owner); owner != nil && owner.ID != s.role() {
-		if err := s.mayBecome("role", owner.Name); err != nil {
-			return err
+	return s.runAs(schema.Owner, securityDefiner, func() error {
+		for _, element := range create.Elements {
+			if err := within(schema.Schema.Name, element); err != nil {
+				return err
+			}
+			if _, err := r.part(ctx, element); err != nil {
+				return err
+			}
 		}
-		s.lend(before, "role", owner.Name)
-	}
-	for _, element := range create.Elements {
-		if err := within(schema.Schema.Name, element); err != nil {
-			return err
-		}
-		if _, err := r.part(ctx, element); err != nil {
-			return err
-		}
-	}
-	r.result, r.columns = &kept{tag: made.tag}, nil
-	return nil
+		r.result, r.columns = &kept{tag: made.tag}, nil
+		return nil
+	})
 }
 
 // lend gives a parameter another value until before is taken back.

@@ -168,6 +168,9 @@ func conflicts(err error) bool {
 // replayable reports whether an error is a conflict of a transaction that can be executed
 // again. Its locks would be given up for that.
 func (s *Session) replayable(err error) bool {
+	if s.security.active() { // the earlier statements would run as another role; the top-level statement replays them
+		return false
+	}
 	return s.tx.work != nil && !s.tx.fixed && !s.tx.work.ReliesOnLocks() && s.tx.replays < maxReplays && conflicts(err)
 }
 

@@ -33,6 +33,8 @@ type Session struct {
 	seen     struct{ whole, in *catalog.Snapshot }
 	// named are the roles that SET ROLE and SET SESSION AUTHORIZATION have named, as they were then.
 	named map[string]object.RoleID
+	// security overrides the current role while the session runs another role's code; see runAs.
+	security securityContext
 
 	values map[string]string // parameters that were set, by lower-case name
 	locals map[string]string // those that end with the transaction

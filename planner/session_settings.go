@@ -22,7 +22,8 @@ import (
 // value returns a parameter's value as it is kept; false for one that is unknown.
 func (s *Session) value(key string) (string, bool) {
 	if key == superuserKey {
-		return onOff(s.actor().Superuser), true
+		_, set := s.identities() // as in PostgreSQL, runAs does not change it
+		return onOff(s.roleOf(set.id).Superuser), true
 	}
 	if v, ok := s.given(key); ok {
 		return v, true
@@ -103,6 +104,10 @@ func (s *Session) set(name, value string, local bool) error {
 		return nil
 	}
 	if err := known.Changeable(); err != nil {
+		return err
+	}
+	if err := s.checkRoleChange(known); err != nil {
+		s.auditIdentity(key, value, err)
 		return err
 	}
 	if key == settings.ReplicationRole && !s.actor().Superuser {
@@ -210,6 +215,9 @@ func (s *Session) reset(name string, local bool) error {
 	if err := known.Changeable(); err != nil {
 		return err
 	}
+	if err := s.checkRoleChange(known); err != nil {
+		return err
+	}
 	if known.Mode {
 		return nil
 	}
@@ -303,9 +311,11 @@ func (s *Session) refresh() {
 		plan:          planSettings{format: f.Text(zone), database: s.start.Database},
 	}
 	n.plan.disabled = optimize.Disabled{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
-	n.owner, n.acting = s.identities()
+	n.owner, _ = s.identities()
+	n.acting = s.currentRole()
 	x := &execute.Settings{
 		Format: f, FormatText: f.Text(zone), Session: &s.functions, Actor: s.actor, Catalog: s.catalogSource,
+		RunAs:       s.runAsDefiner,
 		TableRows:   s.backend.tableRows,
 		Memory:      s.start.Memory,
 		Reserve:     s.reserve,

@@ -64,7 +64,12 @@ func (s *Session) prepareTemporary(ctx context.Context, tree ast.Statement) erro
 			name.Schema = names[0]
 		}
 	}
-	if kept != ast.Temporary && name.Schema != "pg_temp" || s.catalog().Schema(s.temporary.schema) != nil {
+	switch {
+	case kept != ast.Temporary && name.Schema != "pg_temp" && name.Schema != s.temporary.schema:
+		return nil
+	case s.security.restricted(): // the object could hide one that the caller names later
+		return errRestricted("create temporary objects")
+	case s.catalog().Schema(s.temporary.schema) != nil:
 		return nil
 	}
 	s.temporary.made = true

@@ -30,6 +30,9 @@ func (u *undo) merge(later undo) {
 // remember keeps what a parameter is, before it is set.
 func (s *Session) remember(key string) {
 	s.weighed = -1
+	if s.security.restricted() {
+		s.security.changed.merge(undo{key: s.was(key)})
+	}
 	u := s.undoAt(len(s.tx.savepoints))
 	if _, ok := (*u)[key]; ok {
 		return

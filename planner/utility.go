@@ -44,7 +44,10 @@ func (s *Session) refuseTogether(what string) error {
 // utility executes a statement about the session.
 func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s
-	tag, err := "", error(nil)
+	tag, err := "", s.checkRestricted(u.Statement)
+	if err != nil {
+		return err
+	}
 	if looks(u.Statement) {
 		s.tx.queried = true
 	}

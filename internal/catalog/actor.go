@@ -77,6 +77,8 @@ type Need struct {
 	View object.OID
 	// Within is a schema whose owner does as well; 0: none.
 	Within object.OID
+	// System, if set, names a system relation that only superusers may read, such as "table pg_authid". It has no entry.
+	System string
 }
 
 // Refuse returns why the actor may not do what a statement needs; nil if it may (42501).
@@ -88,6 +90,9 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 	}
 	if a.Superuser {
 		return nil
+	}
+	if n.System != "" {
+		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for %s", n.System)
 	}
 	if n.Class == RoleClass {
 		if role := a.in.RoleByID(object.RoleID(n.OID)); role != nil && !a.Has(role.ID) && !(n.Any && a.in.Member(a.ID, role.ID)) {

@@ -25,7 +25,7 @@ type Insert struct {
 	OnConflict *OnConflict
 	Returning  []SelectItem
 	// Fills says that Table is new, or a materialized view, and gets its rows: no privilege is needed for that. A
-	// view's are those of its own query, without a Source.
+	// view's are those of its own query, without a Source. The table's name must have a schema.
 	Fills bool
 }
 

@@ -182,6 +182,9 @@ func (b *Binder) fromVirtual(f *source, t *plan.VirtualTable, e *ast.Table) (log
 	if t.Guarded {
 		b.NeedMember(catalog.Monitor)
 	}
+	if t.Secret != "" {
+		b.NeedOf(catalog.Need{Class: catalog.TableClass, System: t.Secret + " " + t.Name})
+	}
 	if t.Kind == plan.SequenceRelation {
 		b.NeedOf(catalog.Need{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
 		b.definitions = append(b.definitions, b.Config.Catalog.Definitions[t.Sequence].Ref())

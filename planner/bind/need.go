@@ -76,7 +76,7 @@ func (b *Binder) NeedOf(n catalog.Need) *catalog.Need {
 func (b *Binder) note(n catalog.Need) *catalog.Need {
 	for i := range b.needs {
 		if have := &b.needs[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View &&
-			(n.Class != catalog.RoleClass || have.Any == n.Any) {
+			have.System == n.System && (n.Class != catalog.RoleClass || have.Any == n.Any) {
 			return have
 		}
 	}

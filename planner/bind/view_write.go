@@ -45,7 +45,11 @@ const filling = "fill"
 
 // writes finds what a statement writes. begin says where the table's row begins.
 func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*written, error) {
-	t, err := b.Lookup(ref.Name)
+	lookup := b.Lookup
+	if verb == filling {
+		lookup = b.lookupFilled
+	}
+	t, err := lookup(ref.Name)
 	if err == nil && t.Table != nil && t.Table.IsView() {
 		b.Use(t.Table)
 		return b.openView(t.Table, ref, verb, begin)
@@ -65,6 +69,17 @@ func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) 
 	w.base = begin(w.table)
 	w.relation, err = b.tableRelation(w.table, ref, w.base)
 	return w, err
+}
+
+// lookupFilled finds the relation that CREATE TABLE AS or REFRESH fills. The caller has resolved the name already, and the
+// owner of a materialized view needs no USAGE privilege on its schema.
+func (b *Binder) lookupFilled(n ast.TableName) (Target, error) {
+	if schema := b.SchemaNamed(n.Schema); schema != nil {
+		if t := b.Config.Catalog.Names[catalog.Name{Schema: schema.ID, Name: n.Name}]; t != nil {
+			return Target{Table: t}, nil
+		}
+	}
+	return Target{}, noRelation(n)
 }
 
 // openView takes a view for the rows of the table below it.

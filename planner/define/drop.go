@@ -59,7 +59,11 @@ func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
 		if t.View != nil && !s.Refresh {
 			return nil, bind.NotTable(t.Name)
 		}
-		b.Need(t.OID, privilege.Truncate)
+		if s.Refresh {
+			b.NeedOwner(t.OID, catalog.TableClass)
+		} else {
+			b.Need(t.OID, privilege.Truncate)
+		}
 		if s.RestartIdentity && slices.ContainsFunc(t.Columns, func(c catalog.Column) bool { return c.Serial && !c.Dropped }) {
 			b.NeedOwner(t.OID, catalog.TableClass)
 		}

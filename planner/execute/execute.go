@@ -148,6 +148,8 @@ type Settings struct {
 	FormatText string // of Format, for partitions
 	// Actor is who executes, as the newest catalog has it; nil: who may do anything.
 	Actor func() *catalog.Actor
+	// RunAs calls fn with another role as the current role, and then restores the role. If it is nil, the role is not changed.
+	RunAs func(role object.RoleID, fn func() error) error
 	// Catalog is what pg_catalog is computed from; nil: it is empty.
 	Catalog func() *pgcatalog.Source
 	// TableRows is about how many rows a table has, where that is known; nil: of none.

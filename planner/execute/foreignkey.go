@@ -424,7 +424,7 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 			value := expr.NewParam(len(r.Key.To)+i, parent.Columns[r.Key.To[i]].Type)
 			set[i].Value, err = expr.Coerce(value, column.Type, expr.Assignment)
 		case action == catalog.SetDefault && e.catalog().DefaultOf(column) != nil && !column.Serial:
-			set[i].Value, err = e.defaultOf(column)
+			set[i].Value, err = e.defaultOf(r.Table, column)
 		default:
 			set[i].Value = expr.NewConst(datum.Null, column.Type)
 		}
@@ -435,17 +435,30 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 	return set, nil
 }
 
-// defaultOf is the default of a column as partitions can compute it.
-func (e *Execution) defaultOf(c *catalog.Column) (expr.Expr, error) {
+// defaultOf is the default of a column as partitions can compute it. The default is the code of the table's owner, and the
+// role that changed the parent row may not even know the table, so session functions are evaluated as the owner.
+func (e *Execution) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
 	x, err := expr.Decode(e.catalog().DefaultOf(c).Expr)
 	if err != nil || !expr.NeedsSession(x) {
 		return x, err
 	}
-	if expr.VolatilityOf(x) != expr.Volatile {
-		v, err := x.Eval(&e.env)
-		return expr.NewConst(v, c.Type), err
+	if expr.VolatilityOf(x) == expr.Volatile {
+		return nil, pgerror.NotSupported("SET DEFAULT by a foreign key of a default that the session computes for each row")
 	}
-	return nil, pgerror.NotSupported("SET DEFAULT by a foreign key of a default that the session computes for each row")
+	var v datum.Datum
+	err = e.asOwnerOf(t, func() (err error) {
+		v, err = x.Eval(&e.env)
+		return err
+	})
+	return expr.NewConst(v, c.Type), err
+}
+
+// asOwnerOf calls fn with the owner of a table as the current role.
+func (e *Execution) asOwnerOf(t *catalog.Table, fn func() error) error {
+	if e.settings.RunAs == nil {
+		return fn()
+	}
+	return e.settings.RunAs(e.catalog().Entry(t.OID, catalog.TableClass).Owner, fn)
 }
 
 // refuseReferrers fails if there are rows that refer to a key which is no more. With NO ACTION another

@@ -11,9 +11,6 @@ import (
 // pgHBAFileRules is pg_hba_file_rules: the node's rules of access, numbered in their order. One with several addresses
 // has a row for each.
 func pgHBAFileRules(r *rows) {
-	if !r.forSuperusers() {
-		return
-	}
 	for i := range r.Access {
 		words := r.Access[i].Words()
 		for _, address := range words[3] {

@@ -279,7 +279,7 @@ func (s *Source) OfSystem(name string) (of, secret bool) {
 	if c == nil || c.system == nil {
 		return false, false
 	}
-	return true, c.system.Name == "pg_authid" || c.system.Name == "pg_shadow"
+	return true, c.system.Secret != ""
 }
 
 // typeNamed finds the type that a text like 'timestamp with time zone' or 'int4[]' names.

@@ -73,11 +73,15 @@ func (k *known) add(r *relation) {
 	}
 }
 
+// secretRelations are the relations that only superusers may read, with their kinds. The binder enforces this, because
+// within a view the privileges are those of the view's owner.
+var secretRelations = map[string]string{"pg_catalog.pg_authid": "table", "pg_catalog.pg_shadow": "view", "pg_catalog.pg_hba_file_rules": "view"}
+
 func newRelation(head, columns []string, compute func(*rows)) *relation {
 	r := &relation{kind: head[2][0], index: make(map[string]int), rows: compute}
 	r.Kind = plan.CatalogRelation
 	r.Schema, r.Name, _ = strings.Cut(head[0], ".")
-	r.oid = number(head[1])
+	r.oid, r.Secret = number(head[1]), secretRelations[head[0]]
 	for i, c := range columns {
 		name, typ, _ := strings.Cut(c, ":")
 		typ, notNull := strings.CutSuffix(typ, "!")

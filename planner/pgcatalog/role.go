@@ -6,23 +6,11 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 )
-
-// forSuperusers ends the rows with an error if the session's role is no superuser.
-func (r *rows) forSuperusers() bool {
-	if r.Actor != nil && !r.Actor.Superuser {
-		r.err = pgerror.New(pgerror.InsufficientPrivilege, "permission denied for %s %s", map[byte]string{'r': "table", 'v': "view"}[r.relation.kind], r.relation.Name)
-		return false
-	}
-	return true
-}
 
 // pgAuthid is pg_authid.
 func pgAuthid(r *rows) {
-	if r.forSuperusers() {
-		r.roles(func(role *catalog.Role) datum.Datum { return textOrNull(role.Secret) })
-	}
+	r.roles(func(role *catalog.Role) datum.Datum { return textOrNull(role.Secret) })
 }
 
 // pgRoles is the view pg_roles, which shows nobody a password.
@@ -85,9 +73,6 @@ func (s *Source) settingsOf(role object.RoleID, database string) datum.Datum {
 // users is pg_user and pg_shadow: the roles that can log in.
 func users(r *rows) {
 	shadow := r.relation.Name == "pg_shadow"
-	if shadow && !r.forSuperusers() {
-		return
-	}
 	roles := r.shownRoles()
 	for i := range roles {
 		role := &roles[i]

@@ -136,6 +136,8 @@ type VirtualTable struct {
 	// Guarded says that it tells keys of rows, or costs the cluster much: it is for members of
 	// pg_monitor.
 	Guarded bool
+	// Secret is set if only superusers may read it. It is the relation's kind as errors name it: "table" or "view".
+	Secret string
 	Columns []VirtualColumn
 	// Sequence is the number of the sequence that it is (SequenceRelation).
 	Sequence object.OID

@@ -1,0 +1,121 @@
+package planner
+
+import (
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/settings"
+)
+
+// securityMode says what code that runs as another role may do to the session.
+type securityMode uint8
+
+const (
+	// securityDefiner changes only the current role. The code cannot change the role again, but its changes of other
+	// settings persist.
+	securityDefiner securityMode = iota
+	// securityRestricted is PostgreSQL's security-restricted operation. The code also cannot leave anything in the session
+	// that the caller might use later: its changes of settings are undone, and statements that create or drop session
+	// state are rejected.
+	securityRestricted
+)
+
+// securityContext describes the innermost call of runAs. The zero value means that there is none.
+type securityContext struct {
+	role identity
+	// changed holds the earlier values of the settings that the innermost restricted operation has changed. It is nil
+	// outside such an operation.
+	changed *undo
+}
+
+func (c securityContext) active() bool     { return c.role.id != 0 }
+func (c securityContext) restricted() bool { return c.changed != nil }
+
+// runAs calls fn with role as the current role. Privileges, row security policies, current_user and "$user" in the search
+// path then all refer to that role, while session_user and the role setting do not change. Use it wherever the session
+// evaluates code on behalf of the code's owner.
+//
+// Calls can be nested, and everything within a restricted operation is restricted. The caller's state is restored however
+// fn ends. Therefore fn must finish its work: rows that are computed after it returns are computed as the caller.
+func (s *Session) runAs(role object.RoleID, mode securityMode, fn func() error) error {
+	outer := s.security
+	inner := securityContext{role: s.now.acting, changed: outer.changed}
+	if role != inner.role.id {
+		inner.role = identity{s.roleOf(role).Name, role}
+	}
+	defer s.setSecurityContext(outer)
+	if mode == securityRestricted {
+		inner.changed = new(undo)
+		defer s.takeBack(inner.changed)
+		defer s.setReadOnly(s.tx.readOnly) // the only transaction mode that can change after the first query
+	}
+	s.setSecurityContext(inner)
+	return fn()
+}
+
+// runAsDefiner is execute.Settings.RunAs.
+func (s *Session) runAsDefiner(role object.RoleID, fn func() error) error {
+	return s.runAs(role, securityDefiner, fn)
+}
+
+// setSecurityContext installs c and recomputes everything that depends on the current role.
+func (s *Session) setSecurityContext(c securityContext) {
+	s.security = c
+	s.now.acting = s.currentRole()
+	s.functions.User = s.now.acting.name
+	s.now.path.of = nil
+	s.catalog()
+}
+
+// currentRole returns the role whose privileges apply: that of the innermost runAs, or else the one that the settings name.
+func (s *Session) currentRole() identity {
+	if s.security.active() {
+		return s.security.role
+	}
+	_, acting := s.identities()
+	return acting
+}
+
+// checkRoleChange rejects a change of role or session_authorization within runAs. Such a change is checked against the
+// session's user, so the code could otherwise gain the caller's privileges.
+func (s *Session) checkRoleChange(known *settings.Setting) error {
+	if !known.Identity || !s.security.active() {
+		return nil
+	}
+	within := "security-definer function"
+	if s.security.restricted() {
+		within = "security-restricted operation"
+	}
+	return pgerror.New(pgerror.InsufficientPrivilege, "cannot set parameter \"%s\" within %s", known.Name, within)
+}
+
+// checkRestricted rejects a statement that creates or drops session state within a restricted operation. Temporary
+// objects are rejected by prepareTemporary.
+func (s *Session) checkRestricted(tree ast.Statement) error {
+	if !s.security.restricted() {
+		return nil
+	}
+	switch st := tree.(type) {
+	case *ast.Prepare:
+		return errRestricted("execute PREPARE")
+	case *ast.Deallocate:
+		return errRestricted("execute DEALLOCATE")
+	case *ast.Discard:
+		return errRestricted("execute DISCARD")
+	case *ast.CloseCursor:
+		return errRestricted("execute CLOSE")
+	case *ast.Channel:
+		if st.Verb != "NOTIFY" {
+			return errRestricted("execute " + st.Verb)
+		}
+	case *ast.DeclareCursor:
+		if st.Hold {
+			return errRestricted("create a cursor WITH HOLD")
+		}
+	}
+	return nil
+}
+
+func errRestricted(action string) error {
+	return pgerror.New(pgerror.InsufficientPrivilege, "cannot %s within security-restricted operation", action)
+}
