@@ -89,7 +89,7 @@ func TestCounterCheckerFindsWrongHistories(t *testing.T) {
 
 func TestSetCheckerFindsWrongHistories(t *testing.T) {
 	insert := func(r result, ids ...int64) setInsert { return setInsert{r, ids} }
-	scan := func(r result, ids ...int64) setScan { return setScan{r, 0, 100, ids} }
+	scan := func(r result, ids ...int64) setScan { return setScan{result: r, to: 100, ids: ids} }
 	for _, c := range []struct {
 		name    string
 		inserts []setInsert
@@ -98,14 +98,17 @@ func TestSetCheckerFindsWrongHistories(t *testing.T) {
 	}{
 		{"right", []setInsert{insert(at(0, 1, 2), 1, 2), insert(at(1, 3, 9), 3)}, []setScan{scan(at(2, 4, 5), 1, 2), scan(at(2, 6, 7), 1, 2, 3)}, ""},
 		{"lost", []setInsert{insert(at(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5))}, "acknowledged and are missing"},
-		{"half", []setInsert{insert(at(0, 1, 9), 1, 2)}, []setScan{scan(at(2, 4, 5), 1)}, "of one statement"},
+		{"half", []setInsert{insert(at(0, 1, 9), 1, 2)}, []setScan{scan(at(2, 4, 5), 1)}, "of one transaction"},
 		{"gone again", []setInsert{insert(at(0, 1, 90), 1)}, []setScan{scan(at(2, 4, 5), 1), scan(at(3, 6, 7))}, "by an earlier scan"},
 		{"twice", []setInsert{insert(at(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5), 1, 1)}, "twice"},
 		{"from nowhere", nil, []setScan{scan(at(2, 4, 5), 7)}, "never inserted"},
-		{"refused", []setInsert{insert(no(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5), 1)}, "was refused"},
+		{"refused", []setInsert{insert(no(0, 1, 2), 1)}, []setScan{scan(at(2, 4, 5), 1)}, "aborted read"},
+		{"rolled back to a savepoint", []setInsert{insert(at(0, 1, 2), 1), insert(no(0, 1, 2), 2)}, []setScan{scan(at(2, 4, 5), 1, 2)}, "aborted read"},
+		{"intermediate value", []setInsert{insert(at(0, 1, 9), 1)}, []setScan{{result: at(2, 4, 5), to: 100, ids: []int64{1}, intermediate: []int64{1}}}, "intermediate read"},
+		{"half of an unknown commit", []setInsert{insert(lost(0, 1), 1, 2)}, []setScan{scan(at(2, 4, 5), 2)}, "of one transaction"},
 		{"unknown may be there", []setInsert{insert(lost(0, 1), 1)}, []setScan{scan(at(2, 4, 5), 1)}, ""},
 		{"unknown may be missing", []setInsert{insert(lost(0, 1), 1)}, []setScan{scan(at(2, 4, 5))}, ""},
-		{"from the future", []setInsert{insert(at(0, 8, 9), 1)}, []setScan{scan(at(2, 4, 5), 1)}, "before it was inserted"},
+		{"before COMMIT was sent", []setInsert{insert(at(0, 8, 9), 1)}, []setScan{scan(at(2, 4, 5), 1)}, "dirty read"},
 	} {
 		finds(t, c.name, checkSet(c.inserts, c.scans), c.want)
 	}

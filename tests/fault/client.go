@@ -77,6 +77,12 @@ func (c *client) ready(ctx context.Context) bool {
 		return false
 	}
 	c.conn, c.node = conn, n
+	// Statements outside of transactions must keep the same invariants at both levels.
+	level := []string{"read committed", "serializable"}[c.rnd.IntN(2)]
+	if _, err := conn.Exec(ctx, "SET default_transaction_isolation = '"+level+"'"); err != nil {
+		c.close()
+		return false
+	}
 	return true
 }
 
@@ -157,6 +163,11 @@ const (
 	beginSerializable  = "BEGIN ISOLATION LEVEL SERIALIZABLE"
 	beginSnapshot      = beginSerializable + " READ ONLY"
 )
+
+// beginEither starts a transaction at a random level, for traffic whose invariants must hold at both.
+func (c *client) beginEither() string {
+	return []string{beginReadCommitted, beginSerializable}[c.rnd.IntN(2)]
+}
 
 // transaction runs f between BEGIN and COMMIT. Where f fails nothing takes effect.
 func (o *operation) transaction(ctx context.Context, begin string, f func() error) error {

@@ -91,9 +91,9 @@ type kind struct {
 
 // kinds is every kind of traffic.
 var kinds = []kind{
-	{"register", "one row: read, upsert, add, insert, delete; porcupine", func() traffic { return newRegisters() }, false},
+	{"register", "one row: read, upsert, add, insert, delete, also under READ COMMITTED; porcupine", func() traffic { return newRegisters() }, false},
 	{"counter", "UPDATE n = n + 1 over one to four rows; each exactly once", func() traffic { return newCounter() }, false},
-	{"set", "INSERT of one to four rows, scans; none is lost, all or none, scans monotone", func() traffic { return newSet() }, false},
+	{"set", "INSERT of one to four rows, also under READ COMMITTED, and scans; none is lost, all or none, no dirty reads", func() traffic { return newSet() }, false},
 	{"longfork", "INSERT of one row, reads of all; the reads are of one line of states", func() traffic { return newLongFork() }, false},
 	{"bank", "transfers between accounts, in one statement or several; the sum is constant", func() traffic { return newBank() }, true},
 	{"append", "lists: transactions that read and append; cycle checker", func() traffic { return newLists() }, true},

@@ -93,7 +93,7 @@ func (*orders) buy(c *client, customer, order int64) {
 		total += amounts[i]
 	}
 	c.run(fmt.Sprintf("order %d of customer %d: %v", order, customer, amounts), func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, beginSerializable, func() error {
+		return o.transaction(ctx, c.beginEither(), func() error {
 			if _, err := o.conn.Exec(ctx, "INSERT INTO purchase (id, customer, total) VALUES ($1, $2, $3)", order, customer, total); err != nil {
 				return err
 			}
@@ -116,7 +116,7 @@ func (*orders) audit(c *client, customer int64) {
 			"ORDER BY p.id, l.n DESC LIMIT 1 FOR UPDATE OF p"
 	)
 	c.run(fmt.Sprintf("audit of customer %d", customer), func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, beginSerializable, func() error {
+		return o.transaction(ctx, c.beginEither(), func() error {
 			var order, total, line int64
 			if err := o.conn.QueryRow(ctx, wrong, customer).Scan(&order); err == nil {
 				return wrongAnswer(fmt.Sprintf("order %d has no customer, or is not the sum of its lines", order))

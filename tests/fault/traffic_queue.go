@@ -60,7 +60,7 @@ func (q *queue) step(c *client) {
 	}
 	take, next := queueTake{id: -1}, nextItem[c.rnd.IntN(len(nextItem))]
 	take.result = c.run("take an item", func(ctx context.Context, o *operation) error {
-		return o.transaction(ctx, beginSerializable, func() error {
+		return o.transaction(ctx, c.beginEither(), func() error {
 			err := o.conn.QueryRow(ctx, next).Scan(&take.id)
 			if errors.Is(err, pgx.ErrNoRows) {
 				return gaveUp("empty")

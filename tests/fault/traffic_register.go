@@ -21,7 +21,8 @@ const (
 	porcupineLimit = 2 * time.Minute
 )
 
-// registers is traffic on single rows, each of which has to be linearizable.
+// registers is traffic on single rows, each of which has to be linearizable. Half of the operations are single
+// statements, and half run in READ COMMITTED transactions.
 type registers struct {
 	begun atomic.Int64 // operations
 	seen  register.History
@@ -43,11 +44,23 @@ func (r *registers) tables() []table {
 func (r *registers) step(c *client) {
 	in := register.Draw(c.rnd, r.first(r.begun.Add(1))+c.rnd.Int64N(registerKeys))
 	var out register.Output
-	res := c.run(fmt.Sprintf("%s %d %d", in.Kind, in.Key, in.Value), func(ctx context.Context, o *operation) (err error) {
-		if out, err = in.Execute(ctx, o.conn); err == nil {
-			o.note("%s", in.Describe(out))
+	res := c.run(fmt.Sprintf("%s %d %d", in.Kind, in.Key, in.Value), func(ctx context.Context, o *operation) error {
+		execute := func() (err error) {
+			if out, err = in.Execute(ctx, o.conn); err == nil {
+				o.note("%s", in.Describe(out))
+			}
+			return err
 		}
-		return err
+		if c.rnd.IntN(2) == 0 {
+			return execute()
+		}
+		return o.transaction(ctx, beginReadCommitted, func() error {
+			// An earlier read of the row must not make the operation see an old value.
+			if _, err := (register.Input{Key: in.Key, Kind: register.Read}).Execute(ctx, o.conn); err != nil {
+				return err
+			}
+			return execute()
+		})
 	})
 	out.Unknown = res.outcome == unknown
 	if res.outcome != refused {

@@ -20,8 +20,9 @@ const setRows = 400
 const setRange = 1 << 20
 
 // set is traffic that inserts and scans: a scan finds everything that was acknowledged
-// before it began, nothing that was refused, of each statement all rows or none, and
-// everything that an earlier scan has found.
+// before it began, nothing that was refused, of each insert all rows or none, and
+// everything that an earlier scan has found. Half of the inserts are READ COMMITTED transactions of several
+// statements, so a scan also shows whether their commits are atomic and whether it has read uncommitted data.
 type set struct {
 	mu      sync.Mutex // guards what follows
 	next    int64
@@ -29,6 +30,8 @@ type set struct {
 	scans   []setScan
 }
 
+// setInsert is a statement or a transaction that inserts rows. The call time of a transaction is that of its COMMIT: a scan
+// that finds its rows earlier has made a dirty read.
 type setInsert struct {
 	result
 	ids []int64
@@ -38,6 +41,8 @@ type setScan struct {
 	result
 	from, to int64 // the keys
 	ids      []int64
+	// intermediate are the rows that had a value which their transaction overwrites before it commits.
+	intermediate []int64
 }
 
 func newSet() *set { return &set{} }
@@ -65,36 +70,108 @@ func (s *set) step(c *client) {
 		_ = s.scan(c, part*setRange, (part+1)*setRange)
 		return
 	}
-	s.mu.Lock()
-	in := setInsert{}
-	for range 1 + c.rnd.IntN(4) {
-		in.ids = append(in.ids, s.key(s.next))
-		s.next++
+	insert := s.insertInStatement
+	if c.rnd.IntN(2) == 0 {
+		insert = s.insertInTransaction
 	}
-	s.mu.Unlock()
-	in.result = c.run(fmt.Sprintf("insert %v", in.ids), func(ctx context.Context, o *operation) error {
-		tag, err := o.conn.Exec(ctx, insertValues("item", in.ids))
-		if err == nil && tag.RowsAffected() != int64(len(in.ids)) {
-			return wrongAnswer(fmt.Sprintf("%d rows were inserted, of %d", tag.RowsAffected(), len(in.ids)))
-		}
-		return err
-	})
+	inserts := insert(c, s.newIDs(1+c.rnd.IntN(4)))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.inserts = append(s.inserts, in)
+	s.inserts = append(s.inserts, inserts...)
 }
 
-// scan reads the ids of a range of keys.
+// newIDs returns n ids that were never used.
+func (s *set) newIDs(n int) (ids []int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for range n {
+		ids = append(ids, s.key(s.next))
+		s.next++
+	}
+	return ids
+}
+
+func (s *set) insertInStatement(c *client, ids []int64) []setInsert {
+	res := c.run(fmt.Sprintf("insert %v", ids), func(ctx context.Context, o *operation) error {
+		return changeRows(ctx, o, len(ids), insertValues("item", ids))
+	})
+	return []setInsert{{res, ids}}
+}
+
+// errRolledBack is the outcome of writes that the client has rolled back on purpose.
+const errRolledBack = gaveUp("rolled back")
+
+// insertInTransaction inserts the rows one by one with an intermediate value, which it then overwrites. It also inserts
+// a row that it rolls back to a savepoint. One transaction in five is rolled back as a whole.
+func (s *set) insertInTransaction(c *client, ids []int64) []setInsert {
+	const insert = "INSERT INTO item (id, note) VALUES ($1, 'intermediate')"
+	discarded, committing := s.newIDs(1), int64(0)
+	res := c.run(fmt.Sprintf("insert %v in a transaction, and roll back %v", ids, discarded), func(ctx context.Context, o *operation) error {
+		return o.transaction(ctx, beginReadCommitted, func() error {
+			for _, id := range ids {
+				if err := changeRows(ctx, o, 1, insert, id); err != nil {
+					return err
+				}
+			}
+			if err := o.undone(ctx, func() error { return changeRows(ctx, o, 1, insertValues("item", discarded)) }); err != nil {
+				return err
+			}
+			if err := changeRows(ctx, o, len(ids), "UPDATE item SET note = NULL WHERE id = ANY ($1)", ids); err != nil {
+				return err
+			}
+			if c.rnd.IntN(5) == 0 {
+				return errRolledBack
+			}
+			committing = c.log.now()
+			return nil
+		})
+	})
+	aborted := res
+	aborted.outcome, aborted.err = refused, errRolledBack
+	res.call = max(res.call, committing)
+	return []setInsert{{res, ids}, {aborted, discarded}}
+}
+
+// changeRows executes a statement that must change the given number of rows.
+func changeRows(ctx context.Context, o *operation, rows int, sql string, args ...any) error {
+	tag, err := o.conn.Exec(ctx, sql, args...)
+	if err == nil && tag.RowsAffected() != int64(rows) {
+		return wrongAnswer(fmt.Sprintf("%s: %d rows were changed, want %d", sql, tag.RowsAffected(), rows))
+	}
+	return err
+}
+
+// setQueries read a range of keys. The second one has two scans, which must see the same state.
+var setQueries = []string{
+	"SELECT id, note IS NOT NULL FROM item WHERE id >= $1 AND id < $2",
+	"SELECT id, note IS NOT NULL FROM item WHERE id >= $1 AND id < $2 AND id % 2 = 0 UNION ALL " +
+		"SELECT id, note IS NOT NULL FROM item WHERE id >= $1 AND id < $2 AND id % 2 = 1",
+}
+
+// scan reads a range of keys with one statement, by itself or in a READ COMMITTED transaction.
 func (s *set) scan(c *client, from, to int64) error {
 	scan := setScan{from: from, to: to}
 	scan.result = c.run(fmt.Sprintf("scan %d to %d", from, to), func(ctx context.Context, o *operation) error {
-		rows, err := o.conn.Query(ctx, "SELECT id FROM item WHERE id >= $1 AND id < $2", from, to)
-		if err != nil {
+		read := func() error {
+			rows, err := o.conn.Query(ctx, setQueries[c.rnd.IntN(len(setQueries))], from, to)
+			if err != nil {
+				return err
+			}
+			var id int64
+			var intermediate bool
+			_, err = pgx.ForEachRow(rows, []any{&id, &intermediate}, func() error {
+				if scan.ids = append(scan.ids, id); intermediate {
+					scan.intermediate = append(scan.intermediate, id)
+				}
+				return nil
+			})
+			o.note("%d rows", len(scan.ids))
 			return err
 		}
-		scan.ids, err = pgx.CollectRows(rows, pgx.RowTo[int64])
-		o.note("%d rows", len(scan.ids))
-		return err
+		if c.rnd.IntN(2) == 0 {
+			return read()
+		}
+		return o.transaction(ctx, beginReadCommitted, read)
 	})
 	if scan.outcome != done {
 		return scan.err
@@ -135,6 +212,9 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 	}
 	for i := range scans {
 		scan := &scans[i]
+		if len(scan.intermediate) > 0 {
+			bad(fmt.Sprintf("intermediate read: rows %v have a value that was never committed", scan.intermediate), scan.describe())
+		}
 		for j, id := range scan.ids {
 			in := by[id]
 			switch {
@@ -143,9 +223,9 @@ func checkSet(inserts []setInsert, scans []setScan) []violation {
 			case in == nil:
 				bad(fmt.Sprintf("row %d was never inserted", id), scan.describe())
 			case in.outcome == refused:
-				bad(fmt.Sprintf("row %d is there, and its insert was refused", id), in.describe()+": "+describeError(in.err), scan.describe())
+				bad(fmt.Sprintf("aborted read: row %d is there, and its insert was refused or rolled back", id), in.describe()+": "+describeError(in.err), scan.describe())
 			case in.call > scan.returned:
-				bad(fmt.Sprintf("row %d was seen before it was inserted", id), scan.describe(), in.describe())
+				bad(fmt.Sprintf("dirty read: row %d was seen before it was committed", id), scan.describe(), in.describe())
 			}
 		}
 		first := sort.Search(len(inserts), func(k int) bool { return inserts[k].ids[0] >= scan.from })
@@ -182,7 +262,7 @@ func (s *setScan) compare(in *setInsert, seen map[int64]*setScan) []violation {
 		return bad(fmt.Sprintf("rows %v were acknowledged and are missing", missing), in.describe(), s.describe())
 	}
 	if len(there) > 0 {
-		return bad(fmt.Sprintf("a scan finds %v and not %v of one statement", there, missing), in.describe(), s.describe())
+		return bad(fmt.Sprintf("a scan finds %v and not %v of one transaction", there, missing), in.describe(), s.describe())
 	}
 	if earlier := seen[missing[0]]; earlier != nil && earlier.before(&s.result) {
 		return bad(fmt.Sprintf("row %d was seen by an earlier scan and is missing", missing[0]), in.describe(), earlier.describe(), s.describe())
