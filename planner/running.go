@@ -173,6 +173,11 @@ func (r *running) startOnce(ctx context.Context) error {
 		copied.ReadCommitted = true
 		settings = &copied
 	}
+	if r.st.cursor && len(p.Tables) > 0 && p.ReadsLate() && lockOf(p) == nil {
+		copied := *settings
+		copied.SnapshotAtStart = true
+		settings = &copied
+	}
 	s.effects = &r.effects
 	x, joined, err := s.execute(ctx, p, params, settings)
 	s.effects = nil

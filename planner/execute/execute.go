@@ -180,6 +180,9 @@ type Settings struct {
 	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement writes or locks
 	// rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements are linearizable at every level.
 	ReadCommitted bool
+	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan. Cursors need this,
+	// because their scan may begin long after they were declared.
+	SnapshotAtStart bool
 	// MoveRate bounds MOVE to that many objects a second; 0 means no bound.
 	MoveRate int64
 	// Hint is what placement policies are told.

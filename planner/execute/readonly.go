@@ -89,7 +89,7 @@ func (e *Execution) takeSnapshot(ctx context.Context) error {
 		e.snapshot = e.tx.snapshot
 		return nil
 	}
-	if !e.plan.ReadsSeveral() && !e.readsByIndex() {
+	if !e.plan.ReadsSeveral() && !e.readsByIndex() && !e.settings.SnapshotAtStart {
 		return nil
 	}
 	return e.takeInstant(ctx)
