@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"slices"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/ssmr/ssmr/tests/harness"
 )
@@ -40,19 +37,6 @@ func (c *comparison) usePgbouncer(pg system) {
 			return
 		}
 	}
-}
-
-// setIsolation gives the sessions that begin from now on the same isolation in both systems.
-func (c *comparison) setIsolation() {
-	for _, s := range c.systems {
-		if err := onceConnected(s, func(ctx context.Context, conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, "ALTER ROLE ALL SET default_transaction_isolation = "+pgx.Identifier{c.o.isolation}.Sanitize())
-			return err
-		}); err != nil {
-			c.r.Fatalf("setting the isolation of %s: %v", s.name, err)
-		}
-	}
-	fmt.Printf("# both systems are %s\n", c.o.isolation)
 }
 
 func (c *comparison) head() {

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/ssmr/ssmr/tests/harness"
 )
 
 // copied is the number of rows that COPY brings in, and takes out.
@@ -19,7 +17,7 @@ const copied = 1_000_000
 // runCopy measures COPY of rows of about 100 bytes into an empty table, and out of it again.
 func runCopy(r *reporter, o options) {
 	systems := []system{
-		{name: "postgres", host: harness.StartPostgres(r, o.nodes), user: "postgres", database: "postgres"},
+		startPostgres(r, o),
 		startCluster(r, o, ""),
 	}
 	prepare(r, systems[1:]) // the client is at the leader, as PostgreSQL's is at its primary

@@ -16,6 +16,9 @@
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls   # with TLS and without, each system against itself
 //
+// All systems of a run have the same isolation level, which the first line of the output names. It is
+// READ COMMITTED unless -isolation serializable is given.
+//
 // policyinserts, tenants and rooms compare placements of ssmr with each other, and need no
 // PostgreSQL server. policyinserts: inserts of 1 and of 100 rows by hash, by the built-in
 // list (its extra is the oracle's round), and by the programs home (which does nothing)

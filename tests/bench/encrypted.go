@@ -9,9 +9,9 @@ import (
 // runEncrypted measures point reads with TLS to the client, and without.
 func runEncrypted(r *reporter, o options) {
 	dir := harness.Certificates(r, []string{"n1", "n2", "n3"}, nil)
-	pg := system{name: "postgres", host: harness.StartPostgres(r, o.nodes), user: "postgres", database: "postgres", protocol: o.protocol}
+	pg := startPostgres(r, o)
 	harness.SecurePostgres(r, pg.host, dir, "n1", "host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust")
-	cluster := harness.Start(r, min(o.nodes, 3), "--tls-dir", dir)
+	cluster := harness.Start(r, min(o.nodes, 3), o.serverFlags("--tls-dir", dir)...)
 	ssmr := system{name: "ssmr", host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol}
 	prepare(r, []system{pg, ssmr})
 	fmt.Printf("%8s %-10s %12s %12s %8s\n", "clients", "system", "plain tps", "TLS tps", "ratio")

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -93,7 +92,7 @@ const (
 
 func runGroupMove(r *reporter, o options) {
 	m := &groupMove{r: r, o: o}
-	for _, n := range harness.Start(r, o.nodes, "--groups", strconv.Itoa(o.groups)).Nodes {
+	for _, n := range harness.Start(r, o.nodes, o.serverFlags()...).Nodes {
 		m.nodes = append(m.nodes, system{name: "ssmr", host: n.SQL, user: "test", database: "test"})
 	}
 	ctx := context.Background()

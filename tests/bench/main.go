@@ -49,7 +49,7 @@ type options struct {
 	size    int // of the group that groupmove moves, in megabytes
 	// protocol is how statements are sent.
 	protocol string
-	// isolation is that of both systems; empty: each has its default.
+	// isolation is the default isolation level of every server that is started.
 	isolation string
 	// against is another ssmr-server, which is compared with in place of PostgreSQL.
 	against string
@@ -72,7 +72,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
 	flag.IntVar(&o.groups, "groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
 	flag.StringVar(&o.protocol, "protocol", "prepared", "how statements are sent, as pgbench -M: prepared, or simple, with their values in their texts")
-	flag.StringVar(&o.isolation, "isolation", "", "of transactions on both sides, 'read committed' or 'serializable'; by default PostgreSQL has the former and ssmr the latter")
+	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "the program of another version of ssmr-server, to compare with in place of PostgreSQL")
 	flag.Float64Var(&o.scale, "scale", 0.1, "of the tables for -only tpch, the queries of TPC-H on one server each: 1 has 6,000,000 lines of orders")
 	flag.IntVar(&o.query, "query", 0, "the number of the only query of TPC-H; 0 for all")
@@ -91,6 +91,12 @@ func main() {
 		}
 		o.clients = append(o.clients, n)
 	}
+	// REPEATABLE READ is left out because the two systems give it different guarantees.
+	if o.isolation != "read committed" && o.isolation != "serializable" {
+		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
+		os.Exit(2)
+	}
+	fmt.Printf("# isolation level of all systems: %s\n", o.isolation)
 	r := &reporter{}
 	defer r.finish()
 	if slices.Equal(o.only, []string{"tpch"}) {
@@ -130,12 +136,8 @@ func run(r *reporter, o options) {
 	if o.against != "" {
 		systems[0] = startCluster(r, o, o.against)
 	} else {
-		host := harness.StartPostgres(r, o.nodes)
-		systems[0] = system{name: "postgres", host: host, user: "postgres", database: "postgres", protocol: o.protocol, pids: harness.PostgresPids(r, host)}
+		systems[0] = startPostgres(r, o)
 		c.usePgbouncer(systems[0])
-	}
-	if o.isolation != "" {
-		c.setIsolation()
 	}
 	if slices.ContainsFunc(o.only, needsTables) {
 		prepare(r, systems)
@@ -181,9 +183,28 @@ func needsTables(name string) bool {
 	return name != "tpcb" && name != "tpcc" && !wantsSysbench([]string{name})
 }
 
+// startPostgres starts PostgreSQL with the isolation level of the run.
+func startPostgres(r *reporter, o options) system {
+	host := harness.StartPostgres(r, o.nodes)
+	s := system{name: "postgres", host: host, user: "postgres", database: "postgres", protocol: o.protocol}
+	if err := onceConnected(s, func(ctx context.Context, conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "ALTER ROLE ALL SET default_transaction_isolation = '"+o.isolation+"'")
+		return err
+	}); err != nil {
+		r.Fatalf("setting the isolation level of PostgreSQL: %v", err)
+	}
+	s.pids = harness.PostgresPids(r, host)
+	return s
+}
+
+// serverFlags returns the flags that every ssmr-server of the run gets, followed by more.
+func (o options) serverFlags(more ...string) []string {
+	return append([]string{"--groups", strconv.Itoa(o.groups), "--isolation", o.isolation}, more...)
+}
+
 // startCluster starts ssmr; an empty program is that of this checkout.
 func startCluster(r *reporter, o options, program string, flags ...string) system {
-	cluster := harness.Prepare(r, o.nodes, append(flags, "--groups", strconv.Itoa(o.groups))...)
+	cluster := harness.Prepare(r, o.nodes, o.serverFlags(flags...)...)
 	name := "ssmr"
 	for _, n := range cluster.Nodes {
 		if program != "" {

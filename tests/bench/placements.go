@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -89,7 +88,7 @@ func buildPolicies(r *reporter) string {
 func runPlacements(r *reporter, o options) {
 	// A policy whose answers come too late on a busy machine is not followed, and then it is
 	// not a policy that is measured.
-	cluster := harness.Start(r, o.nodes, "--groups", strconv.Itoa(o.groups), "--plugins-dir", buildPolicies(r), "--plugins-call-timeout", "10s")
+	cluster := harness.Start(r, o.nodes, o.serverFlags("--plugins-dir", buildPolicies(r), "--plugins-call-timeout", "10s")...)
 	var nodes []system
 	for _, n := range cluster.Nodes {
 		nodes = append(nodes, system{name: "ssmr", host: n.SQL, user: "test", database: "test", protocol: o.protocol})

@@ -43,9 +43,8 @@ var scans = []struct{ name, before, sql, behind string }{
 // runScans reads all rows of a table on one node, and on one PostgreSQL server, in turns. Each statement was run once before.
 func runScans(r *reporter, o options) {
 	o.nodes = 1
-	host := harness.StartPostgres(r, 1)
 	systems := []system{
-		{name: "postgres", host: host, user: "postgres", database: "postgres", pids: harness.PostgresPids(r, host)},
+		startPostgres(r, o),
 		startCluster(r, o, o.against),
 	}
 	conns := make([]*pgconn.PgConn, len(systems))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/tests/harness"
 	"github.com/ssmr/ssmr/tests/tpch"
 )
 
@@ -22,7 +21,7 @@ func runTPCH(r *reporter, o options) {
 	o.nodes = 1
 	data := tpch.Data{Scale: o.scale, Seed: 1}
 	systems := []system{
-		{name: "postgres", host: harness.StartPostgres(r, 1), user: "postgres", database: "postgres"},
+		startPostgres(r, o),
 		startCluster(r, o, ""),
 	}
 	conns := make([]*pgconn.PgConn, len(systems))
