@@ -137,7 +137,7 @@ type VirtualTable struct {
 	// pg_monitor.
 	Guarded bool
 	// Secret is set if only superusers may read it. It is the relation's kind as errors name it: "table" or "view".
-	Secret string
+	Secret  string
 	Columns []VirtualColumn
 	// Sequence is the number of the sequence that it is (SequenceRelation).
 	Sequence object.OID
