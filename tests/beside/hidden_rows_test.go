@@ -2,6 +2,7 @@ package beside
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -180,6 +181,31 @@ func TestHiddenRows(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestCopyAndMoveSkipHiddenRows covers the statements that TestHiddenRows cannot compare.
+func TestCopyAndMoveSkipHiddenRows(t *testing.T) {
+	conn := dial(t, harness.Start(t, 1).Nodes[0].DSN())
+	for _, sql := range slices.Concat([]string{"CREATE ROLE reader; CREATE ROLE maker"}, hiddenSetup, hidingWays["policy"], []string{"SET ROLE reader"}) {
+		if got := tell(t, conn, strings.Replace(sql, "%s", "", 1)); got.Code != "" {
+			t.Fatalf("%s: %v", sql, got)
+		}
+	}
+	for _, sql := range []string{"COPY v TO STDOUT", "COPY (UPDATE v SET n = secret::int RETURNING *) TO STDOUT"} {
+		var out strings.Builder
+		if tag, err := conn.CopyTo(t.Context(), &out, sql); err != nil || tag.RowsAffected() != 6 || strings.Contains(out.String(), "TOPSECRET") {
+			t.Errorf("%s: %v, %v\n%s", sql, tag, err, &out)
+		}
+	}
+	for sql, want := range map[string]string{
+		"MOVE v WHERE secret::int >= 0 TO PARTITION 1":                                       "MOVE 6",
+		"MOVE v WHERE g = 0 AND id = 1 TO PARTITION 1":                                       "MOVE 0",
+		"MOVE v WHERE EXISTS (SELECT FROM o WHERE o.id > v.secret::int + 20) TO PARTITION 1": "MOVE 0",
+	} {
+		if got := tell(t, conn, sql); got.Tag != want {
+			t.Errorf("%s: %v, want %s", sql, got, want)
+		}
+	}
 }
 
 // TestRowBecomesHidden checks a statement that waits for a row's lock while another transaction hides the row and

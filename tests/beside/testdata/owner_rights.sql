@@ -28,7 +28,7 @@ CREATE MATERIALIZED VIEW sets_replica AS SELECT set_config('session_replication_
 CREATE MATERIALIZED VIEW signals AS SELECT pg_cancel_backend(pg_backend_pid()) WITH NO DATA;
 CREATE MATERIALIZED VIEW reads_invoker AS SELECT * FROM invoker_closed WITH NO DATA;
 CREATE MATERIALIZED VIEW reads_above AS SELECT * FROM above_closed WITH NO DATA;
-CREATE MATERIALIZED VIEW who AS SELECT current_user::text AS cur, session_user::text AS ses, current_setting('role') AS role,
+CREATE MATERIALIZED VIEW who AS SELECT current_user::text AS cur, session_user <> current_user AS switched, current_setting('role') AS role,
   current_setting('is_superuser') AS super, has_table_privilege('own.closed', 'SELECT') AS may, current_schema::text AS schema,
   (SELECT query FROM pg_stat_activity WHERE pid = pg_backend_pid()) AS query WITH NO DATA;
 CREATE MATERIALIZED VIEW sets AS SELECT set_config('search_path', 'evil', false) AS a, set_config('TimeZone', 'Asia/Tokyo', true) AS b,
