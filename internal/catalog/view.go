@@ -42,8 +42,10 @@ type NameUse struct {
 	// Type is the number of the type that it names, and Function the bare name of the function; zero for a table.
 	Type     object.OID `json:"type,omitempty"`
 	Function string     `json:"function,omitempty"`
-	// Class is the table, view or sequence that a literal of regclass names.
-	Class object.OID `json:"class,omitempty"`
+	// Class is the table, view or sequence that a literal of regclass names. If InFrom is set, it is a sequence that is
+	// named in FROM instead.
+	Class  object.OID `json:"class,omitempty"`
+	InFrom bool       `json:"in_from,omitempty"`
 	// Called is what the rest of the query calls the table by; empty where an alias follows.
 	Called string `json:"called,omitempty"`
 }
@@ -72,9 +74,20 @@ func (u NameUse) inQuery(s *Snapshot, quote func(string) string) string {
 		return quote(s.SchemaName(d.Schema)) + "." + quote(d.Name)
 	}
 	if name, ok := s.RelationName(u.Class); ok {
-		return QuoteLiteral(quote(s.SchemaName(name.Schema)) + "." + quote(name.Name))
+		return u.class(quote(s.SchemaName(name.Schema))+"."+quote(name.Name), quote(name.Name))
 	}
 	return cmp.Or(u.Function, u.Text)
+}
+
+// class writes the reference to u.Class. name is the relation's current name, and bare is that name without a schema.
+func (u NameUse) class(name, bare string) string {
+	switch {
+	case !u.InFrom:
+		return QuoteLiteral(name)
+	case u.Called != "" && u.Called != bare:
+		return name + " AS " + u.Called
+	}
+	return name
 }
 
 // QuoteLiteral writes a text as a literal in plain quotes.
@@ -150,7 +163,8 @@ func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) s
 			return names.FunctionName(u.Function)
 		case u.Class != 0:
 			if name := names.ClassName(u.Class); name != "" {
-				return QuoteLiteral(name)
+				now, _ := s.RelationName(u.Class)
+				return u.class(name, quote(now.Name))
 			}
 			return u.Text
 		}

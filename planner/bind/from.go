@@ -145,6 +145,10 @@ func (b *Binder) fromTable(f *source, e *ast.Table) (logical.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t.Sequence != nil {
+		b.naming.noteFrom(e, catalog.NameUse{Class: t.Sequence.OID, InFrom: true})
+		b.meanings.noteSequence(e, t.Sequence.OID)
+	}
 	if t.Virtual != nil {
 		return b.fromVirtual(f, t.Virtual, e)
 	}

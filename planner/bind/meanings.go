@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 )
@@ -19,6 +20,8 @@ type Meanings struct {
 	Columns map[*ast.ColumnRef][]Referent
 	// Tables are those in its FROMs, but for queries of WITH and relations of the system.
 	Tables map[*ast.Table]*catalog.Table
+	// Sequences are the sequences in its FROMs.
+	Sequences map[*ast.Table]object.OID
 	// Names are those of the columns of each item of a FROM, and of those that a join has merged.
 	Names  map[ast.TableExpr][]string
 	Merged map[*ast.Join][]string
@@ -125,6 +128,16 @@ func (m *Meanings) noteTable(e *ast.Table, t *catalog.Table) {
 	if m != nil {
 		m.Tables[e] = t
 	}
+}
+
+func (m *Meanings) noteSequence(e *ast.Table, sequence object.OID) {
+	if m == nil {
+		return
+	}
+	if m.Sequences == nil {
+		m.Sequences = map[*ast.Table]object.OID{}
+	}
+	m.Sequences[e] = sequence
 }
 
 func (m *Meanings) noteItem(e ast.TableExpr, r *relation) {

@@ -53,6 +53,9 @@ func (n *naming) lookup(b *Binder, name ast.TableName) (Target, error) {
 	if at >= 0 {
 		return Target{Table: b.Config.Catalog.TableByOID(n.tables[1+at].Table)}, nil
 	}
+	if !n.noting && name.Schema == "" {
+		return b.systemRelation(name)
+	}
 	found, err := b.search(name)
 	switch {
 	case err != nil || found.Table == nil:
@@ -62,6 +65,18 @@ func (n *naming) lookup(b *Binder, name ast.TableName) (Target, error) {
 	}
 	n.tables = append(n.tables, named(name.String(), found.Table))
 	return found, nil
+}
+
+// systemRelation finds the relation that an unqualified name in a stored query means, if it is not one of the query's
+// tables. Sequences are qualified there, so it must be a system relation. Other objects in the search path are ignored,
+// because the role that runs the query could have created them to change its meaning.
+func (b *Binder) systemRelation(name ast.TableName) (Target, error) {
+	for _, schema := range slices.Concat([]object.OID{catalog.CatalogSchema}, b.Path(), []object.OID{catalog.InformationSchema, catalog.ServerSchema}) {
+		if t := b.Find(catalog.Name{Schema: schema, Name: name.Name}); t.Virtual != nil && t.Sequence == nil {
+			return t, nil
+		}
+	}
+	return Target{}, noRelation(name)
 }
 
 // restore gives a relation the names that it and its columns had. Columns that were added since are

@@ -168,7 +168,14 @@ func (n *naming) noteUse(e *ast.Table) {
 	if n == nil || !n.noting {
 		return
 	}
-	u := catalog.NameUse{Name: slices.IndexFunc(n.tables[1:], func(t catalog.NamedTable) bool { return t.Name == e.Name.String() }) + 1}
+	n.noteFrom(e, catalog.NameUse{Name: slices.IndexFunc(n.tables[1:], func(t catalog.NamedTable) bool { return t.Name == e.Name.String() }) + 1})
+}
+
+// noteFrom notes a place in FROM that names a table or a sequence.
+func (n *naming) noteFrom(e *ast.Table, u catalog.NameUse) {
+	if n == nil || !n.noting {
+		return
+	}
 	if e.Alias == "" {
 		u.Called = expr.QuoteIdent(e.Name.Name)
 	}
@@ -243,7 +250,7 @@ func (n *naming) cut(text string, offset int) (parts []string, uses []catalog.Na
 		if at < done {
 			continue // it was bound twice
 		}
-		if e.use.Class != 0 {
+		if e.use.Class != 0 && !e.use.InFrom {
 			if end := at + utf8.RuneCountInString(e.use.Text); end <= len(source) && string(source[at:end]) == e.use.Text { // in plain quotes
 				parts, uses, part, done = append(parts, part+string(source[done:at])), append(uses, e.use), "", end
 			}

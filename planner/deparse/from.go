@@ -65,6 +65,8 @@ func (w *writer) from(e ast.TableExpr) string {
 		name := when(e.Name.Schema != "" && e.Name.Schema != "pg_catalog", expr.QuoteIdent(e.Name.Schema)+".") + expr.QuoteIdent(e.Name.Name)
 		if t := w.m.Tables[e]; t != nil {
 			name = when(e.Only, "ONLY ") + w.names.TableName(t)
+		} else if sequence := w.m.Sequences[e]; sequence != 0 {
+			name = w.names.ClassName(sequence)
 		}
 		if e.Alias == "" && w.aliases[e] == w.tableName(e) {
 			return name
