@@ -197,13 +197,19 @@ func TestCopyAndMoveSkipHiddenRows(t *testing.T) {
 			t.Errorf("%s: %v, %v\n%s", sql, tag, err, &out)
 		}
 	}
-	for sql, want := range map[string]string{
-		"MOVE v WHERE secret::int >= 0 TO PARTITION 1":                                       "MOVE 6",
-		"MOVE v WHERE g = 0 AND id = 1 TO PARTITION 1":                                       "MOVE 0",
-		"MOVE v WHERE EXISTS (SELECT FROM o WHERE o.id > v.secret::int + 20) TO PARTITION 1": "MOVE 0",
+	const places = "RESET ROLE; SELECT id, _partition FROM v WHERE id % 2 = 1 ORDER BY id"
+	before := tell(t, conn, places)
+	for _, sql := range []string{
+		"MOVE v WHERE secret::int >= 0 TO PARTITION 1",
+		"MOVE v WHERE g = 0 AND id IN (1, 2) TO PARTITION 2",
+		"MOVE v WHERE EXISTS (SELECT FROM o WHERE o.id > v.secret::int) TO PARTITION 3",
 	} {
-		if got := tell(t, conn, sql); got.Tag != want {
-			t.Errorf("%s: %v, want %s", sql, got, want)
+		tell(t, conn, "SET ROLE reader")
+		if got := tell(t, conn, sql); got.Code != "" || got.Tag == "MOVE 0" {
+			t.Errorf("%s: %v", sql, got)
+		}
+		if after := tell(t, conn, places); len(after.Rows) != 6 || !slices.Equal(after.Rows, before.Rows) {
+			t.Errorf("%s moved hidden rows from %v to %v", sql, before, after)
 		}
 	}
 }
