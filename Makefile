@@ -2,7 +2,7 @@
 GO ?= go
 STATICCHECK ?= $(GO) tool staticcheck
 
-.PHONY: check format vet staticcheck imports test race cluster queries planted fuzz build
+.PHONY: check format vet staticcheck imports formats formats-fixture test race cluster queries planted fuzz build
 
 check: format vet staticcheck test race
 
@@ -23,6 +23,15 @@ staticcheck:
 
 imports:
 	$(GO) test -count=1 ./tests/imports
+
+# Rewrites the golden files of stored and sent formats, then records their digest for a new format version. See docs/formats.md.
+formats:
+	$(GO) test -vet=off $$(find . -name formats_test.go -exec dirname {} +) -run '^TestFormat' -update-formats
+	$(GO) test ./internal/format -update-formats
+
+# Writes the data directory that tests/datadir opens.
+formats-fixture:
+	$(GO) test ./tests/datadir -regenerate
 
 # The README's test command.
 test:

@@ -32,7 +32,7 @@ type claims struct {
 	// Prepared is what its transaction publishes, if it is committed.
 	Prepared *preparation `json:"prepared,omitempty"`
 
-	parts int // it is stored in so many: one for each claim
+	parts int `json:"-"` // it is stored in so many: one for each claim
 }
 
 // oidRange is a range of numbers, without End.

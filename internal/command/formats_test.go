@@ -1,0 +1,177 @@
+package command
+
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/datum"
+	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/turns"
+)
+
+// openFormats opens a golden file, with short samples for the types that other packages test.
+func openFormats(t *testing.T, name string) *formattest.File {
+	g := formattest.Open(t, name)
+	formattest.Use(g, func(n int) datum.Datum { return datum.NewInt(int64(n)) })
+	formattest.Use(g, func(n int) expr.Expr { return expr.NewParam(n, datum.Bool) })
+	formattest.Use(g, func(int) pgerror.Error { return pgerror.Error{Code: pgerror.InternalError} })
+	formattest.Use(g, func(n int) catalog.Table {
+		return catalog.Table{ID: object.TableID(n), OID: 1, Schema: 2, Columns: []catalog.Column{{Type: datum.Int4}}, PrimaryKey: []int{0}}
+	})
+	// Only an effect that writes nothing names the columns that were used.
+	formattest.Use(g, func(int) EffectKind { return EffectNone })
+	return g
+}
+
+// message adds a golden entry for a T with every field set.
+func message[T any](g *formattest.File, name string, encode func([]byte, *T) []byte, decode func([]byte) (*T, error), edits ...func(*T)) {
+	formattest.Binary(g, name, new(formattest.Fill(g, edits...)), formattest.Appender(encode), decode)
+}
+
+func logged[T any](g *formattest.File, name string, edits ...func(*T)) {
+	body := any(new(formattest.Fill(g, edits...))).(Body)
+	formattest.Binary(g, "command: "+name, body, formattest.Appender(AppendBody), DecodeBody)
+}
+
+func answered[T any](g *formattest.File, name string, edits ...func(*T)) {
+	formattest.Binary[any](g, "outcome: "+name, new(formattest.Fill(g, edits...)), formattest.Appender(AppendOutcome), DecodeOutcome)
+}
+
+func uninterrupted[T any](encode func(turns.Stopper, []byte, *T) []byte) func([]byte, *T) []byte {
+	return func(dst []byte, v *T) []byte { return encode(nil, dst, v) }
+}
+
+func TestFormatOfCommands(t *testing.T) {
+	g := openFormats(t, "command")
+	g.Constants("command kinds", formattest.Names{
+		"write": kindWrite, "depart": kindDepart, "arrive": kindArrive, "settle": kindSettle,
+		"install table": kindInstallTable, "drop table": kindDropTable, "install slots": kindInstallSlots,
+		"raise floor": kindRaiseFloor, "prepare": kindPrepare, "conclude": kindConclude, "resolve": kindResolve,
+		"withdraw": kindWithdraw, "arrived": kindArrived, "conclude some": kindConcludeSome,
+		"withdraw waiting": kindWithdrawWaiting, "depart groups": kindDepartGroups, "build index": kindBuildIndex,
+		"depart rows": kindDepartRows, "depart copy": kindDepartCopy, "arrive spans": kindArriveSpans,
+		"discard": kindDiscard, "depart locked": kindDepartLocked,
+	})
+	g.Constants("flags of a prepare", formattest.Names{
+		"waits": prepareWaits, "more": prepareMore, "continues": prepareContinues, "placed": preparePlaced,
+		"evaluated": prepareEvaluated, "granted": prepareGranted, "loaded": prepareLoaded, "relies": prepareRelies,
+	})
+	g.Constants("write kinds", formattest.Names{"create": Create, "update": Update, "delete": Delete})
+	g.Constants("conflict actions", formattest.Names{
+		"fails": ConflictFails, "skips": ConflictSkips, "updates": ConflictUpdates,
+	})
+	g.Constants("effect kinds", formattest.Names{"none": EffectNone, "put": EffectPut, "delete": EffectDelete})
+	g.Constants("row lock modes", formattest.Names{
+		"for key share": ForKeyShare, "for share": ForShare, "for no key update": ForNoKeyUpdate, "for update": ForUpdate,
+	})
+	g.Constants("lock modes", formattest.Names{"shared": LockShared, "exclusive": LockExclusive, "loading": LockLoading})
+	g.Constants("lock wait policies", formattest.Names{"waits": LockWaits, "fails": LockFails, "skips": LockSkips})
+
+	header := &Command{ID: formattest.Fill[object.CommandID](g), Acknowledged: 300, Body: &RaiseFloor{Floor: 1}}
+	formattest.Binary(g, "command header", header, formattest.Appender(AppendCommand), DecodeCommand)
+	logged[Write](g, "write")
+	logged(g, "plain write", func(w *Write) { *w = Write{Kind: Delete, Conflict: ConflictUpdates, Table: 1} })
+	logged[Depart](g, "depart")
+	logged(g, "depart without locks", func(d *Depart) { d.Locked, d.CopyOnly = nil, false })
+	logged(g, "depart without a row limit", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows = nil, false, 0 })
+	logged(g, "depart without spans", func(d *Depart) { d.Locked, d.CopyOnly, d.Rows, d.Spans = nil, false, 0, nil })
+	logged[Arrive](g, "arrive")
+	logged(g, "plain arrive", func(a *Arrive) { a.Spans, a.Objects = nil, []Arrival{{ID: "id"}} })
+	logged[Settle](g, "settle")
+	logged[Discard](g, "discard")
+	logged[InstallTable](g, "install table")
+	logged[DropTable](g, "drop table")
+	logged[InstallSlots](g, "install slots")
+	logged[RaiseFloor](g, "raise floor")
+	logged[BuildIndex](g, "build index")
+	logged(g, "prepare", func(p *Prepare) { p.Evaluated.Single = false })
+	logged(g, "evaluated write", func(p *Prepare) {
+		*p = Prepare{
+			Participants: []object.PartitionID{1}, Evaluated: &Evaluated{Single: true},
+			Part: Part{Effects: []Effect{{Target: Target{ID: "id", Row: []byte{}}, Kind: EffectPut}}},
+		}
+	})
+	logged[Conclude](g, "conclude")
+	logged(g, "conclude without a limit", func(c *Conclude) { c.Objects = 0 })
+	logged[Resolve](g, "resolve")
+	logged[Withdraw](g, "withdraw")
+}
+
+func TestFormatOfOutcomes(t *testing.T) {
+	g := openFormats(t, "outcome")
+	g.Constants("outcome kinds", formattest.Names{
+		"result": outcomeResult, "departed": outcomeDeparted, "vote": outcomeVote, "concluded": outcomeConcluded,
+		"resolution": outcomeResolution, "assigned": outcomeAssigned,
+	})
+	g.Constants("rejection reasons", formattest.Names{
+		"elsewhere": Elsewhere, "awaited": Awaited, "schema old": SchemaOld, "schema new": SchemaNew, "expired": Expired,
+		"busy": Busy, "superseded": Superseded, "locked": Locked, "aborted": Aborted, "withdrawn": Withdrawn,
+		"outdated": Outdated, "row locked": RowLocked, "unlocked": Unlocked, "apart": Apart,
+	})
+	g.Constants("copy states", formattest.Names{
+		"not copied": NotCopied, "copying": Copying, "catching up": CatchingUp, "caught up": CaughtUp,
+		"switched": Switched, "stalled": Stalled,
+	})
+	g.Constants("transaction states", formattest.Names{
+		"unknown": TransactionUnknown, "preparing": TransactionPreparing, "prepared": TransactionPrepared,
+		"committed": TransactionCommitted, "aborted": TransactionAborted, "locking": TransactionLocking,
+	})
+	answered[Result](g, "result")
+	answered(g, "plain result", func(r *Result) { *r = Result{Affected: 1} })
+	answered(g, "failed result", func(r *Result) { *r = Result{Err: r.Err} })
+	answered[Departed](g, "departed")
+	answered(g, "plain departed", func(d *Departed) { *d = Departed{Objects: []Departure{{Gone: true}}} })
+	answered[Vote](g, "vote")
+	answered[Concluded](g, "concluded")
+	answered[Resolution](g, "resolution")
+	answered[Assigned](g, "assigned")
+}
+
+func TestFormatOfReads(t *testing.T) {
+	g := openFormats(t, "read")
+	formattest.Skip(g, func(r *Read) []any { return []any{&r.Received} })
+	formattest.Skip(g, func(e *Evaluation) []any { return []any{&e.KeyBytes} })
+	message(g, "read", uninterrupted(AppendRead), DecodeRead)
+	message(g, "plain read", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{Table: 1, Limit: -1} })
+	// The flags of a view show which of its optional parts follow.
+	message(g, "read with checks", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: View{Checks: &Part{}}} })
+	message(g, "read with a lock", uninterrupted(AppendRead), DecodeRead, func(r *Read) { *r = Read{View: View{Lock: r.View.Lock}} })
+	message(g, "chunk", AppendChunk, DecodeChunk)
+	message(g, "plain chunk", AppendChunk, DecodeChunk, func(c *Chunk) { *c = Chunk{Rows: c.Rows} })
+	message(g, "evaluate", uninterrupted(AppendEvaluate), DecodeEvaluate)
+	message(g, "evaluation", AppendEvaluation, DecodeEvaluation, func(e *Evaluation) {
+		e.Effects[0].Kind, e.Effects[0].Used = EffectPut, Used{}
+	})
+	message(g, "validate", uninterrupted(AppendValidate), DecodeValidate)
+	message(g, "validation", AppendValidation, DecodeValidation)
+	message(g, "pinned", AppendPinned, DecodePinned)
+	message(g, "lock request", AppendLockRequest, DecodeLockRequest)
+	message(g, "lock answer", AppendLockAnswer, DecodeLockAnswer)
+	formattest.Binary(g, "cursor", formattest.Fill[Cursor](g), formattest.Appender(AppendCursor), DecodeCursor)
+	formattest.Binary(g, "index mismatch", formattest.Fill[Mismatch](g), func(m Mismatch) []byte { return m.Append(nil) }, DecodeMismatch)
+
+	g.Constants("program parts", formattest.Names{
+		"filter": partFilter, "set": partSet, "conflict filter": partConflictFilter, "project": partProject,
+		"group by": partGroupBy, "aggregate": partAggregate, "order by": partOrderBy, "key order": partKeyOrder,
+		"distinct": partDistinct, "check": partCheck, "beside": partBeside, "join": partJoin,
+	})
+	g.Constants("join kinds", formattest.Names{
+		"inner join": InnerJoin, "left join": LeftJoin, "full join": FullJoin, "semi join": SemiJoin,
+		"anti join": AntiJoin,
+	})
+	formattest.Use(g, func(int) *expr.Aggregate {
+		a, err := expr.NewAggregate("count", true, nil, nil, false, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	})
+	program := formattest.Fill(g, func(p *Program) {
+		p.Checks[0].View, p.Checks[1].Policy = "", "" // a check is of a policy or of a view
+		p.Joins[0].Keys, p.Joins[1].Keys = 1, 2
+	})
+	formattest.Binary(g, "program", &program, EncodeProgram, DecodeProgram)
+}

@@ -1,0 +1,135 @@
+package format_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/format/formattest"
+)
+
+// The tests in this file read the source, to find formats that bypass the golden files.
+
+// eachFile parses the Go files of the module whose names are accepted, except those below tests.
+// The path that visit gets is relative to the module.
+func eachFile(t *testing.T, accept func(name string) bool, visit func(path string, file *ast.File)) {
+	t.Helper()
+	root := formattest.Root(t)
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (path == "tests" || entry.Name() == "testdata" || path != "." && entry.Name()[0] == '.'):
+			return fs.SkipDir
+		case !strings.HasSuffix(path, ".go") || !accept(entry.Name()):
+			return nil
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, path), nil, parser.SkipObjectResolution)
+		if err == nil {
+			visit(path, file)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func isProgram(name string) bool    { return !strings.HasSuffix(name, "_test.go") }
+func isFormatTest(name string) bool { return name == "formats_test.go" }
+
+// isName reports whether node is the qualified identifier pkg.name.
+func isName(node ast.Node, pkg, name string) bool {
+	s, ok := node.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	x, ok := s.X.(*ast.Ident)
+	return ok && x.Name == pkg && s.Sel.Name == name
+}
+
+func TestOnlyTheStrictDecoderIsUsed(t *testing.T) {
+	eachFile(t, isProgram, func(path string, file *ast.File) {
+		if filepath.Dir(path) == "internal/format" {
+			return
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			if isName(node, "json", "Unmarshal") || isName(node, "json", "NewDecoder") || isName(node, "gob", "NewDecoder") {
+				t.Errorf("%s has a decoder that ignores unknown fields; use format.Unmarshal", path)
+			}
+			return true
+		})
+	})
+}
+
+func TestEveryGoldenFileHasATest(t *testing.T) {
+	literals := map[string]bool{}
+	eachFile(t, isFormatTest, func(_ string, file *ast.File) {
+		ast.Inspect(file, func(node ast.Node) bool {
+			if call, ok := node.(*ast.CallExpr); ok && len(call.Args) == 2 {
+				if name, ok := call.Args[1].(*ast.BasicLit); ok {
+					literals[name.Value] = true
+				}
+			}
+			return true
+		})
+	})
+	paths, _ := filepath.Glob(filepath.Join(formattest.Dir(t), "*.golden"))
+	for _, path := range paths {
+		if !literals[strconv.Quote(strings.TrimSuffix(filepath.Base(path), ".golden"))] {
+			t.Errorf("no formats_test.go opens %s", path)
+		}
+	}
+}
+
+// A golden file must have every method number, and either all or none of the constants of an iota block.
+func TestListsOfConstantsAreComplete(t *testing.T) {
+	type constant struct{ dir, name string }
+	listed := map[constant]bool{}
+	eachFile(t, isFormatTest, func(path string, file *ast.File) {
+		ast.Inspect(file, func(node ast.Node) bool {
+			if names, ok := node.(*ast.CompositeLit); ok && isName(names.Type, "formattest", "Names") {
+				for _, element := range names.Elts {
+					if value, ok := element.(*ast.KeyValueExpr).Value.(*ast.Ident); ok {
+						listed[constant{filepath.Dir(path), value.Name}] = true
+					}
+				}
+			}
+			return true
+		})
+	})
+	eachFile(t, isProgram, func(path string, file *ast.File) {
+		isListed := func(name string) bool { return listed[constant{filepath.Dir(path), name}] }
+		for _, decl := range file.Decls {
+			block, ok := decl.(*ast.GenDecl)
+			if !ok || block.Tok != token.CONST {
+				continue
+			}
+			var names []string
+			counts := false // some constant repeats the expression before it, as those after iota do
+			for _, spec := range block.Specs {
+				spec := spec.(*ast.ValueSpec)
+				name := spec.Names[0].Name
+				if typ, ok := spec.Type.(*ast.Ident); ok && typ.Name == "uint16" && strings.HasPrefix(name, "method") && !isListed(name) {
+					t.Errorf("%s: add %s and its messages to formats_test.go", path, name)
+				}
+				if name != "_" {
+					names = append(names, name)
+				}
+				counts = counts || spec.Values == nil
+			}
+			if counts && slices.ContainsFunc(names, isListed) {
+				for _, name := range slices.DeleteFunc(names, isListed) {
+					t.Errorf("%s: add %s to its list of constants in formats_test.go", path, name)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,181 @@
+package replication
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+func TestFormatOfTheLog(t *testing.T) {
+	g := formattest.Open(t, "raft-log")
+	g.Constants("log entry kinds", formattest.Names{"commands": entryCommands, "checksum": entryChecksum, "compressed": entryCompressed})
+	g.Constants("key prefixes of the log", formattest.Names{"entry": keyLog, "stable": keyStable, "snapshot": keySnapshot})
+	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleGroup, "machine": object.OracleMachine})
+	g.Bytes("key of a log entry", logKey(0x0102))
+	g.Bytes("key of the applied index", keyApplied)
+	g.Bytes("member id", []byte(MemberID("node").Successor("DIRECTORY")))
+
+	log := formattest.Fill[raft.Log](g)
+	formattest.Binary(g, "log entry", &log, formattest.Appender(appendLog), func(b []byte) (*raft.Log, error) {
+		l := new(raft.Log)
+		err := decodeLog(l, log.Index, b)
+		l.AppendedAt = l.AppendedAt.UTC()
+		return l, err
+	})
+	encode := func(commands []Addressed) []byte { return appendProposal(appendCommandsHeader(nil, 1), commands) }
+	decode := func(b []byte) ([]Addressed, error) {
+		commands, _, err := decodeCommands(nil, nil, b)
+		return commands, err
+	}
+	formattest.Binary(g, "commands of a log entry", formattest.Fill[[]Addressed](g), encode, decode)
+	formattest.Binary(g, "checksum entry", object.MachineID(300), formattest.Appender(appendChecksumEntry), decodeChecksum)
+	// A compressor may choose other bytes for the same input, so only decoding is fixed.
+	if got, err := decode([]byte("\x03\x0d\x14\x01\x01\x01\x07\x08a\x0d\x01")); err != nil || len(got) != 1 || string(got[0].Command) != "aaaaaaaa" {
+		t.Errorf("a compressed entry decodes to %v, %v", got, err)
+	}
+
+	formattest.Skip(g, func(m *raft.SnapshotMeta) []any { return []any{&m.Peers} }) // of old versions of raft
+	formattest.JSON[storedSnapshot](g, "snapshot record")
+	formattest.Binary(g, "snapshot record from raft's types", new(formattest.Fill[snapshotRecord](g)), func(r *snapshotRecord) []byte {
+		b, _ := r.encode()
+		return b
+	}, decodeSnapshotRecord)
+	g.Bytes("members of a Raft group", raft.EncodeConfiguration(formattest.Fill[raft.Configuration](g)))
+
+	path := filepath.Join(t.TempDir(), "attempts")
+	attempts, err := OpenAttempts(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range []uint64{0x0102, 0x0304} { // the first attempt never ends
+		s, err := attempts.start(7)
+		if err = errors.Join(err, s.begin(entry)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	file, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Lines("attempts file", fmt.Sprintf("%d bytes: %s", len(file), formattest.Escape(bytes.TrimRight(file, "\x00"))))
+}
+
+func TestFormatOfRaftMessages(t *testing.T) {
+	g := formattest.Open(t, "raft-messages")
+	g.Constants("Raft methods", formattest.Names{
+		"append": methodAppend, "vote": methodVote, "pre vote": methodPreVote, "install": methodInstall,
+		"timeout now": methodTimeoutNow, "checksum": methodChecksum, "indexes": methodIndexes,
+	})
+	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(grantBit)})
+	const group = 0x01020304
+	formattest.Use(g, func(int) raft.RPCHeader { return header("a") })
+	//lint:ignore SA1019 the deprecated field is not sent
+	formattest.Skip(g, func(r *raft.AppendEntriesRequest) []any { return []any{&r.Leader} })
+	//lint:ignore SA1019 the deprecated field is not sent
+	formattest.Skip(g, func(r *raft.InstallSnapshotRequest) []any { return []any{&r.Leader, &r.Peers} })
+	formattest.Skip(g, func(l *raft.Log) []any { return []any{&l.AppendedAt} }) // see "log entry"
+
+	entries := formattest.Fill(g, func(r *raft.AppendEntriesRequest) {
+		for i, l := range r.Entries {
+			l.Index = r.PrevLogEntry + 1 + uint64(i)
+		}
+	})
+	formattest.Binary(g, "append entries", &entries, func(r *raft.AppendEntriesRequest) []byte {
+		b, _ := encodeAppend(group, r, 1<<20)
+		return b
+	}, func(b []byte) (*raft.AppendEntriesRequest, error) { return decodeAppend("a", b[4:]) })
+
+	type appended struct {
+		response raft.AppendEntriesResponse
+		promise  time.Duration
+	}
+	formattest.Binary(g, "append entries reply", formattest.Fill(g, func(a *appended) { a.promise = time.Second }),
+		func(a appended) []byte { return encodeAppendAnswer(&a.response, a.promise) },
+		func(b []byte) (a appended, err error) {
+			a.promise, err = decodeAppendAnswer("a", b, &a.response)
+			return a, err
+		})
+
+	type vote struct {
+		term, lastIndex, lastTerm uint64
+		transfer                  bool
+	}
+	formattest.Binary(g, "request vote", formattest.Fill[vote](g),
+		func(v vote) []byte { return encodeVote(group, v.term, v.lastIndex, v.lastTerm, v.transfer) },
+		func(b []byte) (v vote, err error) {
+			v.term, v.lastIndex, v.lastTerm, v.transfer, err = decodeVote(b[4:])
+			return v, err
+		})
+
+	type voted struct {
+		term    uint64
+		granted bool
+	}
+	formattest.Binary(g, "request vote reply", formattest.Fill[voted](g),
+		func(v voted) []byte { return encodeVoteAnswer(v.term, v.granted) },
+		func(b []byte) (v voted, err error) {
+			v.term, v.granted, err = decodeVoteAnswer(b)
+			return v, err
+		})
+
+	formattest.Binary(g, "install snapshot", new(formattest.Fill(g, func(r *raft.InstallSnapshotRequest) { r.Size = int64(len("token")) })),
+		func(r *raft.InstallSnapshotRequest) []byte { return encodeInstall(group, r, []byte("token")) },
+		func(b []byte) (*raft.InstallSnapshotRequest, error) {
+			r, _, err := decodeInstall("a", b[4:])
+			return r, err
+		})
+	formattest.Binary(g, "snapshot token", formattest.Fill[token](g), token.encode, decodeToken)
+	g.Bytes("message between replaced members", address(appendU64(startMessage(group, 8), 5), "a@2.A", "b@3.B"))
+}
+
+func TestFormatOfStateTransfer(t *testing.T) {
+	g := formattest.Open(t, "raft-state")
+	g.Constants("frames of a state transfer", formattest.Names{"state": frameState, "keys": frameKeys, "end": frameEnd, "rejected": frameRefused})
+	store, err := storage.Open("state", storage.Options{FS: storage.NewMemFS()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	space, err := store.Space(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	batch := space.NewBatch()
+	defer batch.Close()
+	batch.Set([]byte("key"), []byte("value"))
+	batch.SetMeta(keyApplied, appendU64(nil, 0x0102, 3))
+	if err := batch.Commit(storage.NoSync); err != nil {
+		t.Fatal(err)
+	}
+	snap, err := space.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.Close()
+
+	from, to := net.Pipe()
+	sent := make(chan error, 1)
+	go func() { sent <- errors.Join(sendSnapshot(&streamWriter{conn: from}, snap), from.Close()) }()
+	stream, err := io.ReadAll(to)
+	if err := errors.Join(err, <-sent); err != nil {
+		t.Fatal(err)
+	}
+	g.Bytes("state transfer", stream)
+	sum, err := hashSnapshot(t.Context(), snap, 0x0102)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Lines("checksum of a state", fmt.Sprintf("%x of %d keys and %d bytes", sum.Hash, sum.Keys, sum.Bytes))
+}

@@ -1,0 +1,17 @@
+package storage
+
+import (
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/format/formattest"
+)
+
+func TestFormats(t *testing.T) {
+	g := formattest.Open(t, "storage")
+	g.Constants("format of Pebble's files", formattest.Names{"major version": formatMajor})
+	g.Bytes("key of the format version", keyFormat)
+	g.Bytes("key of a Raft group's generation", keyGeneration(0x01020304))
+	p := makePrefix(0x01020304, 0x0506)
+	g.Bytes("key of a Raft group's metadata", p.key(nil, kindMeta, nil, []byte("key")))
+	g.Bytes("key of a state machine", p.key(nil, kindUser, new(Space).Part(300).part, []byte("key")))
+}

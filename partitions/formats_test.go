@@ -1,0 +1,112 @@
+package partitions
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// scriptedNetwork records each call and replies with the bytes that the test has set.
+type scriptedNetwork struct {
+	reply chan []byte
+	calls chan string
+}
+
+func (scriptedNetwork) Node() object.NodeID { return "a" }
+
+func (scriptedNetwork) Handle(uint16, func(context.Context, object.NodeID, []byte) ([]byte, error)) {}
+
+func (n scriptedNetwork) Call(ctx context.Context, _ object.NodeID, method uint16, req []byte) ([]byte, error) {
+	if method == methodPing {
+		return nil, nil
+	}
+	select {
+	case reply := <-n.reply:
+		n.calls <- fmt.Sprintf("method %#04x %s", method, formattest.Escape(req))
+		return reply, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// TestFormats fixes the client's side of each call. The other tests show that the service agrees with the client.
+func TestFormats(t *testing.T) {
+	g := formattest.Open(t, "partition-messages")
+	g.Constants("partition methods", formattest.Names{
+		"execute": methodExecute, "read": methodRead, "next": methodNext, "close": methodClose, "status": methodStatus,
+		"ping": methodPing, "evaluate": methodEvaluate, "validate": methodValidate, "pin": methodPin,
+		"release": methodRelease, "unpin": methodUnpin, "arrived": methodArrived, "knows": methodKnows,
+		"transactions": methodTransactions, "joint": methodJoint, "lock": methodLock, "unlock": methodUnlock,
+		"group sizes": methodGroupSizes,
+	})
+	g.Constants("what a coordinator knows of a transaction", formattest.Names{
+		"nothing": knowsNothing, "undecided": knowsUndecided, "session": knowsSession,
+	})
+	g.Constants("flags of an execute request", formattest.Names{"conclusive": conclusiveFlag, "assign": assignFlag})
+	formattest.JSON[Status](g, "partition status")
+	formattest.JSON[inspection](g, "transactions and locks of a partition")
+
+	network := scriptedNetwork{reply: make(chan []byte, 1), calls: make(chan string, 1)}
+	c, err := NewClient(ClientConfig{Incarnation: 2, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"b"} }}, network, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	// check records the request that send makes, and checks that the reply decodes to want.
+	check := func(name string, reply []byte, want any, send func() (any, error)) {
+		t.Helper()
+		network.reply <- reply
+		if got, err := send(); err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%s: got %+v, %v; want %+v", name, got, err, want)
+		}
+		g.Lines("partition call: "+name, <-network.calls, strings.TrimSpace("reply "+formattest.Escape(reply)))
+	}
+	ctx, p := testContext(t), object.PartitionID(300)
+	pin, cursor := command.Pin{Node: "b", ID: 5}, command.Cursor{Node: "b", ID: 6}
+	owner := c.NewTransaction()
+	result, chunk := &command.Result{Affected: 1}, &command.Chunk{Scanned: 1}
+	outcome := command.AppendOutcome(nil, result)
+
+	check("execute", outcome, result, func() (any, error) { return c.Execute(ctx, p, &command.RaiseFloor{Floor: 7}) })
+	check("execute in one log entry", appendPiece(appendPiece(nil, outcome), outcome), []any{result, result}, func() (any, error) {
+		j := joint{c: c, assign: []byte("assign"), calls: []call{{p: p, request: []byte("command")}}}
+		return j.ask(ctx, "b", true)
+	})
+	check("read", command.AppendChunk(nil, chunk), chunk, func() (any, error) {
+		return c.Read(ctx, p, &command.Read{Table: 1, Spans: []command.Span{command.TableSpan(1)}})
+	})
+	check("next", command.AppendChunk(nil, chunk), chunk, func() (any, error) { return c.Next(ctx, p, cursor) })
+	check("close", nil, nil, func() (any, error) { c.CloseCursor(p, cursor); return nil, nil })
+	check("status", []byte("{}"), Status{}, func() (any, error) { return c.Status(ctx, p) })
+	validation := &command.Validation{Changes: command.Changes{Index: 1}}
+	check("validate", command.AppendValidation(nil, validation), validation, func() (any, error) { return c.Validate(ctx, p, &command.Validate{}) })
+	evaluation := &command.Evaluation{Changes: command.Changes{Index: 1}}
+	check("evaluate", command.AppendEvaluation(nil, evaluation), evaluation, func() (any, error) {
+		return c.evaluate(ctx, p, &command.Evaluate{Write: &command.Write{Kind: command.Delete}})
+	})
+	check("pin", []byte("\x01\x01b\x05\x00\x01c"), []pinAnswer{{leads: true, pin: pin}, {leader: "c"}}, func() (any, error) {
+		return c.pinAt(ctx, "b", []object.PartitionID{p, 2}, true)
+	})
+	pinned := &command.Pinned{Pin: pin, Index: 9}
+	check("release", append(appendBytes([]byte{1}, command.AppendPinned(nil, pinned)), 0), []*command.Pinned{pinned, nil}, func() (any, error) {
+		return c.releaseAt(ctx, "b", []object.PartitionID{p, 2}, []command.Pin{pin, pin})
+	})
+	check("unpin", nil, nil, func() (any, error) { c.unpin("b", []command.Pin{pin}); return nil, nil })
+	check("arrived", []byte{1, 0}, []bool{true, false}, func() (any, error) { return c.arrivedIn(ctx, p, pin, []object.LocationVersion{7, 8}) })
+	check("knows", []byte{1}, []byte{1}, func() (any, error) { return c.askNode("b", []object.TransactionID{owner}) })
+	check("transactions", []byte("{}"), []inspection{{}}, func() (any, error) { return c.inspect(ctx, []object.PartitionID{p}, true), nil })
+	check("group sizes", []byte("\x02\x01\x03\x04\x00"), []*Size{{Objects: 3, Bytes: 4}, nil}, func() (any, error) {
+		return c.GroupSizes(ctx, p, []object.ID{"one", "two"})
+	})
+	granted := &command.LockAnswer{Grant: command.LockGrant{Term: 1, Number: 2}}
+	check("lock", command.AppendLockAnswer(nil, granted), granted, func() (any, error) {
+		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, IDs: []object.ID{"id"}})
+	})
+	check("unlock", nil, nil, func() (any, error) { c.UnlockObjects(p, owner, []object.ID{"id"}); return nil, nil })
+}

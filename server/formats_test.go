@@ -1,0 +1,54 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/planner/execute/tablelocks"
+	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/status"
+)
+
+func TestFormats(t *testing.T) {
+	g := formattest.Open(t, "server")
+	g.Constants("server methods", formattest.Names{
+		"meet": methodMeet, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
+		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
+		"stopped": methodStopped, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
+		"table locks": methodTableLocks,
+	})
+	g.Constants("files of the data directory", formattest.Names{"identity": identityFile, "lock": lockFile, "attempts": attemptsFile})
+	formattest.JSON[identity](g, "ssmr.json")
+	formattest.JSON[introduction](g, "introduction")
+	formattest.JSON[[]groupMembers](g, "members of Raft groups")
+	formattest.JSON[replaceRequest](g, "replace request")
+	formattest.JSON[Replacement](g, "replace reply")
+	formattest.JSON[[]replicaChecksum](g, "replica checksums")
+	formattest.JSON[[]stoppedReplica](g, "stopped replicas")
+	formattest.JSON[signal](g, "signal to a session")
+	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
+	formattest.JSON[[]status.Counter](g, "counters of a node")
+	formattest.JSON[[]status.Policy](g, "placement policies of a node")
+	formattest.JSON[[]status.Lock](g, "table locks of a node")
+	formattest.JSON[tablelocks.Claim](g, "table lock request")
+	formattest.JSON[[]traffic.Group](g, "traffic of placement groups")
+}
+
+func TestIntroductionOfAnotherVersion(t *testing.T) {
+	for _, version := range []int{1, format.Version + 1} {
+		_, err := decodeIntroduction("n2", fmt.Appendf(nil, `{"unknown": true, "version": %d}`, version))
+		var mismatch *format.VersionError
+		if !errors.As(err, &mismatch) || mismatch.Version != version || mismatch.Subject != `node "n2"` {
+			t.Errorf("version %d: got %v", version, err)
+		}
+	}
+	_, err := decodeIntroduction("n2", fmt.Appendf(nil, `{"unknown": true, "version": %d}`, format.Version))
+	if err == nil || !strings.Contains(err.Error(), `unknown field "unknown"`) {
+		t.Errorf("an unknown field gave %v", err)
+	}
+}
