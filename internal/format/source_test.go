@@ -69,6 +69,18 @@ func TestOnlyTheStrictDecoderIsUsed(t *testing.T) {
 	})
 }
 
+// formattest.JSON checks the types that have golden bytes. This test also covers those that lack them.
+func TestEveryJSONTagHasAKey(t *testing.T) {
+	eachFile(t, isProgram, func(path string, file *ast.File) {
+		ast.Inspect(file, func(node ast.Node) bool {
+			if field, ok := node.(*ast.Field); ok && field.Tag != nil && strings.Contains(field.Tag.Value, `json:",`) {
+				t.Errorf("%s: the tag %s of %v has no key", path, field.Tag.Value, field.Names)
+			}
+			return true
+		})
+	})
+}
+
 func TestEveryGoldenFileHasATest(t *testing.T) {
 	literals := map[string]bool{}
 	eachFile(t, isFormatTest, func(_ string, file *ast.File) {

@@ -1,0 +1,245 @@
+// Package datadir opens a data directory that was written earlier and is checked in, to show that the
+// current code still reads it. See docs/formats.md.
+package datadir
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/plugins/host/hosttest"
+	"github.com/ssmr/ssmr/plugins/placement"
+	"github.com/ssmr/ssmr/tests/harness"
+)
+
+var regenerate = flag.Bool("regenerate", false, "write "+fixture+" again, from the SQL scripts")
+
+const fixture = "testdata/datadir.tar.gz"
+
+// lastPartition is the placement plugin of the fixture. The test binary serves it.
+type lastPartition struct{}
+
+func (lastPartition) Name() string    { return "last" }
+func (lastPartition) Version() string { return "1.0" }
+
+func (lastPartition) Place(_ context.Context, batch *placement.Batch) ([]placement.Placement, error) {
+	placed := make([]placement.Placement, len(batch.Objects))
+	for i := range placed {
+		placed[i] = placement.Placement{Partition: 4, Reason: "always the last"}
+	}
+	return placed, nil
+}
+
+func TestMain(m *testing.M) {
+	if _, ok := hosttest.Program(); ok {
+		placement.Serve(lastPartition{})
+		return
+	}
+	defer harness.Cleanup()
+	m.Run()
+}
+
+func prepareNode(t *testing.T) *harness.Cluster {
+	plugins := t.TempDir()
+	hosttest.Link(t, plugins, "last")
+	return harness.Prepare(t, 1, "--partitions", "4", "--plugins-dir", plugins, "--plugins-call-timeout", "1m", "--plugins-start-timeout", "1m")
+}
+
+// start starts the node and waits for its plugin, if it has one. Until then rows would be placed by the fallback.
+func start(t *testing.T, cluster *harness.Cluster) {
+	cluster.Start()
+	conn := harness.Connect(t, cluster.Nodes[0])
+	defer conn.Close(t.Context())
+	for ctx := harness.Bounded(t); ; time.Sleep(20 * time.Millisecond) {
+		var ready bool
+		if err := conn.QueryRow(ctx, "SELECT count(*) = 0 FROM ssmr.policies WHERE kind = 'plugin' AND state <> 'ready'").Scan(&ready); err != nil {
+			t.Fatal(err)
+		} else if ready {
+			return
+		}
+	}
+}
+
+func TestFixture(t *testing.T) {
+	if *regenerate {
+		writeFixture(t)
+	}
+	checkUnappliedEntries(t)
+
+	cluster := prepareNode(t)
+	node := cluster.Nodes[0]
+	extract(t, node.Dir)
+	start(t, cluster)
+	check := func(script string) {
+		datadriven.RunTest(t, script, func(t *testing.T, d *datadriven.TestData) string {
+			conn := harness.Connect(t, node, func(c *pgx.ConnConfig) {
+				d.MaybeScanArgs(t, "user", &c.User)
+				d.MaybeScanArgs(t, "database", &c.Database)
+			})
+			defer conn.Close(t.Context())
+			out := run(t, conn, d.Input)
+			if d.HasArg("hide-times") {
+				out = leadingTime.ReplaceAllString(out, "(time)")
+			}
+			return out
+		})
+	}
+	check("testdata/contents")
+	check("testdata/writes")
+}
+
+// leadingTime matches a timestamp in the first column of a row.
+var leadingTime = regexp.MustCompile(`(?m)^20\d\d-[^|]+`)
+
+// run executes statements and returns their rows and errors, one on each line.
+func run(t *testing.T, conn *pgx.Conn, script string) string {
+	var out strings.Builder
+	for _, statement := range statements(script) {
+		results, err := conn.PgConn().Exec(harness.Bounded(t), statement).ReadAll()
+		if failure := new(pgconn.PgError); errors.As(err, &failure) {
+			fmt.Fprintln(&out, strings.TrimSpace("ERROR "+failure.Code+" "+failure.ConstraintName))
+			continue
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		for _, result := range results {
+			for _, row := range result.Rows {
+				for i, value := range row {
+					if value == nil {
+						row[i] = []byte("NULL")
+					}
+				}
+				fmt.Fprintf(&out, "%s\n", bytes.Join(row, []byte("|")))
+			}
+		}
+	}
+	return out.String()
+}
+
+// statements splits a script after each line that ends with a semicolon.
+func statements(script string) []string { return strings.SplitAfter(strings.TrimSpace(script), ";\n") }
+
+// writeFixture runs flushed.sql and stops the server cleanly, which writes its state to disk. Then it
+// runs logged.sql and kills the server, so that the log has entries that the stored state lacks.
+func writeFixture(t *testing.T) {
+	cluster := prepareNode(t)
+	node := cluster.Nodes[0]
+	execute := func(path string) {
+		script, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		start(t, cluster)
+		conn := harness.Connect(t, node)
+		for _, statement := range statements(string(script)) {
+			if database, ok := strings.CutPrefix(strings.TrimSpace(statement), `\connect `); ok {
+				_ = conn.Close(t.Context())
+				conn = harness.Connect(t, node, func(c *pgx.ConnConfig) { c.Database = strings.TrimSuffix(database, ";") })
+			} else if _, err := conn.PgConn().Exec(harness.Bounded(t), statement).ReadAll(); err != nil {
+				t.Errorf("%s: %v", statement, err)
+			}
+		}
+		if t.Failed() {
+			t.FailNow()
+		}
+	}
+	execute("testdata/flushed.sql")
+	if code := node.Terminate(); code != 0 {
+		t.Fatalf("the server exited with status %d", code)
+	}
+	execute("testdata/logged.sql")
+	node.Kill()
+
+	// The sockets of plugins cannot be archived, and a starting server makes new ones.
+	err := os.RemoveAll(filepath.Join(node.Dir, "sockets"))
+	var archive bytes.Buffer
+	compressed, _ := gzip.NewWriterLevel(&archive, gzip.BestCompression) // the level is valid
+	files := tar.NewWriter(compressed)
+	if err := errors.Join(err, files.AddFS(os.DirFS(node.Dir)), files.Close(), compressed.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(fixture, archive.Bytes(), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// extract unpacks the fixture into dir.
+func extract(t *testing.T, dir string) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	archive, err := os.ReadFile(fixture)
+	must(err)
+	compressed, err := gzip.NewReader(bytes.NewReader(archive))
+	must(err)
+	must(os.MkdirAll(dir, 0o700))
+	for files := tar.NewReader(compressed); ; {
+		header, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		must(err)
+		path := filepath.Join(dir, header.Name)
+		if header.Typeflag == tar.TypeDir {
+			must(os.Mkdir(path, 0o700))
+			continue
+		}
+		content, err := io.ReadAll(files)
+		must(errors.Join(err, os.WriteFile(path, content, 0o600)))
+	}
+	identity, err := os.ReadFile(filepath.Join(dir, "ssmr.json"))
+	must(err)
+	if err := format.Check(fixture, format.PeekVersion(identity, "format")); err != nil {
+		t.Fatalf("%v; run \"make formats-fixture\"", err)
+	}
+}
+
+// checkUnappliedEntries checks that the fixture's state has the effects of flushed.sql but not those of
+// logged.sql. Opening the fixture therefore decodes both stored state and log entries.
+func checkUnappliedEntries(t *testing.T) {
+	dir := t.TempDir()
+	extract(t, dir)
+	store, err := storage.Open(filepath.Join(dir, "state"), storage.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	space, err := store.Space(object.OracleGroup) // a single node has no other Raft group
+	if err != nil {
+		t.Fatal(err)
+	}
+	it, err := space.NewIterator(nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer it.Close()
+	var flushed, logged bool
+	for ok := it.First(); ok; ok = it.Next() {
+		flushed = flushed || bytes.Contains(it.Value(), []byte("last row of flushed.sql"))
+		logged = logged || bytes.Contains(it.Value(), []byte("first row of logged.sql"))
+	}
+	if !flushed || logged {
+		t.Fatalf("the stored state has flushed.sql: %t, and logged.sql: %t; want only the former", flushed, logged)
+	}
+}

@@ -1,0 +1,123 @@
+-- The part of the fixture that is in the stored state. A statement ends with a semicolon at the end of a line.
+
+-- Roles, settings and databases.
+CREATE ROLE staff;
+CREATE ROLE alice LOGIN CREATEDB CREATEROLE CONNECTION LIMIT 5 PASSWORD 'secret' VALID UNTIL '2999-01-01 00:00:00+00';
+CREATE ROLE bob LOGIN NOINHERIT;
+CREATE ROLE auditor LOGIN BYPASSRLS REPLICATION;
+GRANT staff TO alice WITH ADMIN OPTION;
+GRANT pg_read_all_data TO auditor;
+ALTER ROLE alice SET search_path = shop, public;
+CREATE DATABASE other OWNER alice;
+ALTER DATABASE other SET work_mem = '8MB';
+COMMENT ON ROLE staff IS 'a group role';
+
+-- Schemas, extensions, types and sequences.
+CREATE SCHEMA shop AUTHORIZATION alice;
+GRANT USAGE ON SCHEMA shop TO bob;
+ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT SELECT ON TABLES TO staff;
+CREATE EXTENSION citext;
+CREATE TYPE mood AS ENUM ('sad', 'happy');
+ALTER TYPE mood ADD VALUE 'calm' BEFORE 'happy';
+CREATE DOMAIN positive AS integer NOT NULL DEFAULT 1 CONSTRAINT is_positive CHECK (VALUE > 0);
+CREATE SEQUENCE ticket AS integer START 100 INCREMENT 5 MINVALUE 10 MAXVALUE 100000 CYCLE;
+SELECT setval('ticket', 200);
+
+-- Every column type, as a value and as a part of a key.
+CREATE TABLE types (
+  id integer PRIMARY KEY, b boolean, i2 smallint, i8 bigint, f4 real, f8 double precision, n numeric(12, 3),
+  t text COLLATE "C", vc varchar(10), c char(4), ci citext, nm name, qc "char", by bytea, u uuid, o oid,
+  d date, tm time(3), tz timetz, ts timestamp, tstz timestamptz, iv interval, j json, jb jsonb, jp jsonpath,
+  ip inet, net cidr, mac macaddr, bt bit(3), vb varbit, e mood, dom positive, ints integer[], texts text[], moods mood[]
+);
+INSERT INTO types VALUES (
+  1, true, -32768, 9223372036854775807, 1.5, '-Infinity', 123456789.125,
+  'Grüße', 'varchar', 'ab', 'MiXed', 'name', 'q', '\x00ff', '00010203-0405-0607-0809-0a0b0c0d0e0f', 4294967295,
+  '0044-03-15 BC', '23:59:59.125', '10:00-03:30', '1969-07-20 20:17:40.5', '2024-03-31 02:30:00+02', '1 year 2 mons -3 days 04:05:06.7',
+  '{"b": 1,  "a": 2}', '{"b": 1.0, "a": [null, true]}', '$.a[*]',
+  '::1', '10.0.0.0/8', '00:01:02:03:04:ff', '101', '0100000001', 'calm', 7, '[0:1][2:3]={{1,2},{3,NULL}}', '{a,""}', '{sad,happy}'
+);
+INSERT INTO types (id) VALUES (2);
+CREATE TABLE keys (
+  b boolean, i8 bigint, f8 double precision, n numeric, t text, ci citext, by bytea, u uuid, d date, ts timestamp, iv interval, ip inet, e mood,
+  PRIMARY KEY (b, i8, f8, n, t, ci, by, u, d, ts, iv, ip, e)
+);
+INSERT INTO keys SELECT b, i8, f8, n, t, ci, by, u, d, ts, iv, ip, e FROM types WHERE id = 1;
+
+-- Columns, constraints and indexes.
+CREATE TABLE shop.customer (
+  id bigint GENERATED ALWAYS AS IDENTITY (START WITH 10) PRIMARY KEY,
+  email text NOT NULL CONSTRAINT email_key UNIQUE,
+  seller name NOT NULL DEFAULT CURRENT_USER,
+  obsolete integer,
+  credit numeric DEFAULT 5 CONSTRAINT credit_check CHECK (credit BETWEEN 0 AND 1000),
+  twice numeric GENERATED ALWAYS AS (credit * 2) STORED
+);
+INSERT INTO shop.customer (email, seller, obsolete) VALUES ('Ada@example.com', 'alice', 1), ('grace@example.com', 'bob', 2);
+ALTER TABLE shop.customer DROP COLUMN obsolete;
+ALTER TABLE shop.customer ADD COLUMN country text DEFAULT 'unknown';
+CREATE TABLE shop.purchase (
+  id serial PRIMARY KEY,
+  customer bigint CONSTRAINT customer_fk REFERENCES shop.customer ON DELETE CASCADE DEFERRABLE,
+  item text,
+  amount integer
+);
+INSERT INTO shop.purchase (customer, item, amount) SELECT 10 + g % 2, 'item ' || g, g FROM generate_series(1, 200) AS g;
+ALTER TABLE shop.purchase ADD CONSTRAINT small CHECK (amount < 100) NOT VALID;
+CREATE INDEX by_amount ON shop.purchase (amount DESC NULLS LAST) INCLUDE (item);
+CREATE INDEX by_item ON shop.purchase (upper(item)) WHERE amount > 10;
+CREATE INDEX by_customer ON shop.purchase (customer) WITH (scope = 'global');
+CREATE UNIQUE INDEX by_email ON shop.customer (lower(email));
+COMMENT ON TABLE shop.customer IS 'a table';
+COMMENT ON COLUMN shop.customer.email IS 'a column';
+COMMENT ON INDEX shop.by_amount IS 'an index';
+ANALYZE shop.purchase;
+
+-- A table without a primary key, a large row, and tables that were truncated or dropped.
+CREATE TABLE note (body text);
+CREATE INDEX ON note (length(body));
+INSERT INTO note VALUES (repeat('large ', 50000)), ('last row of flushed.sql');
+CREATE TABLE emptied (id integer PRIMARY KEY);
+INSERT INTO emptied VALUES (1);
+TRUNCATE emptied;
+CREATE TABLE dropped (id integer PRIMARY KEY);
+DROP TABLE dropped;
+
+-- Privileges, row security and views.
+ALTER TABLE shop.customer OWNER TO alice;
+GRANT SELECT (id, email, seller), UPDATE (email) ON shop.customer TO bob;
+GRANT USAGE ON SEQUENCE ticket TO bob WITH GRANT OPTION;
+ALTER TABLE shop.customer ENABLE ROW LEVEL SECURITY;
+ALTER TABLE shop.customer FORCE ROW LEVEL SECURITY;
+CREATE POLICY own ON shop.customer USING (seller = CURRENT_USER);
+CREATE POLICY has_at ON shop.customer AS RESTRICTIVE FOR UPDATE TO bob USING (true) WITH CHECK (email LIKE '%@%');
+CREATE VIEW shop.cheap WITH (security_barrier) AS SELECT id, customer, amount FROM shop.purchase WHERE amount < 3 WITH CHECK OPTION;
+CREATE VIEW shop.emails WITH (security_invoker) AS SELECT email FROM shop.customer;
+GRANT SELECT ON shop.emails TO bob;
+CREATE MATERIALIZED VIEW shop.totals AS SELECT customer, sum(amount) AS total FROM shop.purchase GROUP BY customer;
+
+-- Partitions, placement policies, placement groups, moves and pins.
+ALTER PARTITION 1 SET (labels = 'region=eu');
+ALTER PARTITION 2 SET (labels = 'region=eu,disk=ssd', capacity = '10GB');
+CREATE POLICY last FROM 'policy-last';
+CREATE TABLE hashed (id integer PRIMARY KEY);
+INSERT INTO hashed SELECT generate_series(1, 8);
+MOVE hashed WHERE id = 1 TO PARTITION 1;
+MOVE hashed WHERE id = 1 TO PARTITION 2;
+CREATE TABLE listed (id integer PRIMARY KEY, region text)
+  WITH (placement = 'list', 'list.column' = 'region', 'list.map' = 'de:1,fr:2', 'list.default' = '1', require = 'region=eu', move_limit = 100, move_cooldown = '1s');
+INSERT INTO listed VALUES (1, 'de'), (2, 'fr'), (3, 'de');
+MOVE listed WHERE id = 3 TO PARTITION 2;
+CREATE TABLE ranged (id integer PRIMARY KEY) WITH (placement = 'range', 'range.column' = 'id', 'range.bounds' = '10,20,30');
+INSERT INTO ranged VALUES (5), (15), (25), (35);
+CREATE TABLE plugged (id integer PRIMARY KEY) WITH (placement = 'last', fallback = 'hash');
+INSERT INTO plugged VALUES (1);
+CREATE TABLE room (name text PRIMARY KEY) WITH (placement = 'last', 'placement.group' = 'name', 'placement.group_name' = 'rooms');
+CREATE TABLE message (room text, id integer, PRIMARY KEY (room, id)) WITH (placement = 'last', 'placement.group' = 'room', 'placement.group_name' = 'rooms');
+INSERT INTO room VALUES ('a'), ('b');
+INSERT INTO message VALUES ('a', 1), ('a', 2), ('b', 1);
+MOVE GROUP rooms WHERE name = 'a' TO PARTITION 3;
+
+\connect other;
+CREATE TABLE elsewhere (id integer PRIMARY KEY);
+INSERT INTO elsewhere VALUES (1);
