@@ -5,9 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/auth"
@@ -66,32 +64,4 @@ func (g gate) Cluster() []byte {
 		fmt.Fprintf(sum, "%s=%s;", node, g.n.dir.identity.Founders[node])
 	}
 	return sum.Sum(nil)
-}
-
-// checkExposure refuses to let strangers in without any proof, unless the configuration
-// says that this is meant.
-func (n *Node) checkExposure(context.Context) error {
-	var risks []string
-	if host, _, _ := net.SplitHostPort(n.cfg.Listen); !isLoopback(host) {
-		for i := range n.cfg.Access {
-			if r := &n.cfg.Access[i]; r.TrustsStrangers() {
-				risks = append(risks, fmt.Sprintf("clients of other machines need no password (key \"access\", rule %q)", r.Text))
-			}
-		}
-	}
-	for _, node := range n.cfg.Cluster.Nodes {
-		if host, _, _ := net.SplitHostPort(node.Address); node.Name == n.cfg.Node && !isLoopback(host) && n.certs == nil {
-			risks = append(risks, "whoever reaches the cluster port can read and change everything, since there are no certificates (keys \"tls\"; ssmr-server cert makes them)")
-		}
-	}
-	if len(risks) == 0 {
-		return nil
-	}
-	if !n.cfg.Insecure {
-		return fmt.Errorf("%s; --insecure starts this node all the same", strings.Join(risks, "; "))
-	}
-	for _, r := range risks {
-		n.log.Warn("insecure: " + r)
-	}
-	return nil
 }

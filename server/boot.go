@@ -58,9 +58,9 @@ const reservedConnections = 3
 // listen opens the clients' port. It is the first step, so that a port in use is found before
 // anything else is started, and so that clients are told to come later until serveClients.
 func (n *Node) listen(context.Context) error {
-	l, err := net.Listen("tcp", n.cfg.Listen)
+	l, err := n.ports.sql.listen()
 	if err != nil {
-		return fmt.Errorf("address for clients (key \"listen\"): %w", err)
+		return err
 	}
 	config := pgwire.Config{
 		Number:         n.number(),
@@ -109,27 +109,15 @@ func (s *sessions) Open(ctx context.Context, start session.Startup) (session.Ses
 	return nil, e
 }
 
-func isLoopback(host string) bool {
-	if host == "localhost" {
-		return true
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
-}
-
 // joinNetwork opens the cluster port. A node by itself has none: it only ever
 // calls itself.
 func (n *Node) joinNetwork(context.Context) error {
 	peers := nodeAddresses(&n.cfg.Config)
 	listener := net.Listener(newNoListener())
-	if len(n.cfg.Cluster.Nodes) > 0 {
-		address, key := peers[n.cfg.Node], "cluster.nodes"
-		if n.cfg.Cluster.Listen != "" {
-			address, key = n.cfg.Cluster.Listen, "cluster.listen"
-		}
-		l, err := net.Listen("tcp", address)
+	if n.ports.cluster.address != nil {
+		l, err := n.ports.cluster.listen()
 		if err != nil {
-			return fmt.Errorf("cluster port (key %q): %w", key, err)
+			return err
 		}
 		listener = l
 	}

@@ -48,6 +48,7 @@ type Node struct {
 	certs     *certs.Keeper  // nil: there is no TLS
 	audit     *slog.Logger   // nil: there is none
 	dir       *dataDir
+	ports     ports
 	sql       net.Listener
 	files     int // that each store may hold open
 	transport *cluster.Transport

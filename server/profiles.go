@@ -3,8 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"net/http"
 	"net/http/pprof"
 	"time"
@@ -12,12 +10,12 @@ import (
 
 // serveProfiles serves profiles of the process where the configuration asks for it.
 func (n *Node) serveProfiles(context.Context) error {
-	if n.cfg.DebugListen == "" {
+	if n.ports.debug.address == nil {
 		return nil
 	}
-	l, err := net.Listen("tcp", n.cfg.DebugListen)
+	l, err := n.ports.debug.listen()
 	if err != nil {
-		return fmt.Errorf("address for profiles (key \"debug-listen\"): %w", err)
+		return err
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)

@@ -1,0 +1,91 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/auth"
+)
+
+// port is a TCP address that the node listens on. Its host name is resolved only once, so the address that is checked
+// for exposure is the address that is bound.
+type port struct {
+	name    string       // for messages; includes the configuration key
+	address *net.TCPAddr // nil if the node does not listen on this port
+}
+
+// listen binds the port.
+func (p port) listen() (net.Listener, error) {
+	l, err := net.ListenTCP("tcp", p.address)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", p.name, err)
+	}
+	return l, nil
+}
+
+// exposed reports whether other machines may be able to connect. An empty host binds every interface.
+func (p port) exposed() bool { return p.address != nil && !p.address.IP.IsLoopback() }
+
+// ports are all the TCP ports of a node.
+type ports struct{ sql, cluster, debug port }
+
+// resolvePorts resolves the addresses that a configuration asks the node to listen on.
+func resolvePorts(cfg *configs.Config) (p ports, err error) {
+	resolve := func(what, key, address string) port {
+		out := port{name: fmt.Sprintf("%s (key %q)", what, key)}
+		if err == nil {
+			if out.address, err = net.ResolveTCPAddr("tcp", address); err != nil {
+				err = fmt.Errorf("%s: %w", out.name, err)
+			}
+		}
+		return out
+	}
+	p.sql = resolve("address for clients", "listen", cfg.Listen)
+	switch {
+	case len(cfg.Cluster.Nodes) == 0: // a single node has no cluster port
+	case cfg.Cluster.Listen != "":
+		p.cluster = resolve("cluster port", "cluster.listen", cfg.Cluster.Listen)
+	default:
+		p.cluster = resolve("cluster port", "cluster.nodes", nodeAddresses(cfg)[cfg.Node])
+	}
+	if cfg.DebugListen != "" {
+		p.debug = resolve("address for profiles", "debug-listen", cfg.DebugListen)
+	}
+	return p, err
+}
+
+// risks describes each way in which other machines could use the node without authentication.
+func (p ports) risks(rules auth.Rules, certificates bool) (risks []string) {
+	for i := range rules {
+		if r := &rules[i]; p.sql.exposed() && r.TrustsStrangers() {
+			risks = append(risks, fmt.Sprintf("clients of other machines need no password (key \"access\", rule %q)", r.Text))
+		}
+	}
+	if p.cluster.exposed() && !certificates {
+		risks = append(risks, fmt.Sprintf("the %s listens on %s without certificates, so anyone who reaches it can read and change all data"+
+			" (keys \"tls\"; ssmr-server cert creates certificates)", p.cluster.name, p.cluster.address))
+	}
+	if p.debug.exposed() {
+		risks = append(risks, fmt.Sprintf("the %s is %s, so other machines can profile the process without authentication", p.debug.name, p.debug.address))
+	}
+	return risks
+}
+
+// checkExposure resolves the node's ports. It fails if one of them would admit other machines without authentication,
+// unless the configuration allows that.
+func (n *Node) checkExposure(context.Context) (err error) {
+	if n.ports, err = resolvePorts(&n.cfg.Config); err != nil {
+		return err
+	}
+	risks := n.ports.risks(n.cfg.Access, n.certs != nil)
+	if len(risks) > 0 && !n.cfg.Insecure {
+		return fmt.Errorf("%s; use --insecure to start this node anyway", strings.Join(risks, "; "))
+	}
+	for _, r := range risks {
+		n.log.Warn("insecure: " + r)
+	}
+	return nil
+}
