@@ -37,23 +37,28 @@ func (s *state) deriveGroups() {
 
 // joinGroup gives a new table the number of its groups: that of tables in its schema that name
 // them alike. Where there are none it is 0, and is drawn with the table's own.
-func (t *tx) joinGroup(d *catalog.Table) *pgerror.Error {
+//
+// The planner has checked the privileges on the groups whose number d arrives with. If the name means other groups by now,
+// the table joins them only if all their tables have the same owner as d. Otherwise the statement is planned again.
+func (t *tx) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
 	g := &d.Placement.Group
+	checked := g.ID
 	if g.ID = 0; g.Columns == 0 {
 		return nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.tables)) {
-		other := t.tables[id]
-		if !other.Grouped() || other.Schema != d.Schema || other.Placement.Group.Name != g.Name {
-			continue
-		}
-		if !placedAlike(d, other) {
-			return pgerror.New(pgerror.InvalidParameterValue, "table \"%s\" cannot share the groups \"%s\" with table \"%s\"", d.Name, g.Name, other.Name).
-				WithHint("Tables that share groups have the same placement with the same options, and as many columns of the same types in option \"placement.group\".")
-		}
-		g.ID = other.Placement.Group.ID
+	members := catalog.GroupNamed(t.tables, d.Schema, g.Name, 0)
+	if members == nil {
 		return nil
 	}
+	other := members[0]
+	if other.Placement.Group.ID != checked && slices.ContainsFunc(members, func(m *catalog.Table) bool { return t.ownerOf(m.OID) != owner }) {
+		return pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were created by a concurrent statement", g.Name)
+	}
+	if !placedAlike(d, other) {
+		return pgerror.New(pgerror.InvalidParameterValue, "table \"%s\" cannot share the groups \"%s\" with table \"%s\"", d.Name, g.Name, other.Name).
+			WithHint("Tables that share groups have the same placement with the same options, and as many columns of the same types in option \"placement.group\".")
+	}
+	g.ID = other.Placement.Group.ID
 	return nil
 }
 

@@ -30,3 +30,26 @@ func TestEntriesMoveUntilTheirIndexIsGone(t *testing.T) {
 		}
 	}
 }
+
+// TestJoiningUncheckedGroups covers a table that was planned before another table took the name of its placement groups.
+func TestJoiningUncheckedGroups(t *testing.T) {
+	const victim, mallory, group = 100, 101, 10
+	table := func(id, group object.TableID) *catalog.Table {
+		d := &catalog.Table{ID: id, OID: object.OID(id), Columns: make([]catalog.Column, 1), PrimaryKey: []int{0}}
+		d.Placement.Group = catalog.Group{ID: group, Name: "rooms", Columns: 1}
+		return d
+	}
+	s := newState()
+	s.tables[12], s.entries[12] = table(12, group), &catalog.Entry{OID: 12, Owner: victim}
+	for _, tt := range []struct {
+		owner   object.RoleID
+		checked object.TableID
+		joins   bool
+	}{{victim, 0, true}, {mallory, group, true}, {mallory, 0, false}, {mallory, group + 1, false}} {
+		d := table(0, tt.checked)
+		err := (&tx{state: &s}).joinGroup(d, tt.owner)
+		if (err == nil) != tt.joins || (d.Placement.Group.ID == group) != tt.joins {
+			t.Errorf("%+v: groups %d, error %v", tt, d.Placement.Group.ID, err)
+		}
+	}
+}

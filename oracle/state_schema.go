@@ -207,7 +207,7 @@ func (t *tx) createTable(c *createTable) schemaAnswer {
 		if r.Err = t.policyExists(&d.Placement); r.Err != nil {
 			return false
 		}
-		if r.Err = t.joinGroup(&d); r.Err != nil {
+		if r.Err = t.joinGroup(&d, cmp.Or(c.Spec.Owner, catalog.BootstrapRole)); r.Err != nil {
 			return false
 		}
 		if r.Err = t.mayOwn(c.Spec.Owner); r.Err == nil {
@@ -360,7 +360,7 @@ func (t *tx) rekey(c *alterTable) schemaAnswer {
 		next.Version, next.Fenced = object.SchemaVersion(t.tick()), false
 		t.ownSequences(base, &next, t.ownerOf(base.OID))
 		t.removeTable(base)
-		if r.Err = t.joinGroup(&next); r.Err != nil {
+		if r.Err = t.joinGroup(&next, t.ownerOf(base.OID)); r.Err != nil {
 			return false // the draft is as it was
 		}
 		if g := &next.Placement.Group; g.Columns > 0 && g.ID == 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -49,6 +50,9 @@ func (s *Session) constraintsNamed(n ast.TableName) (list []namedConstraint, err
 		schema := snap.Schema(n.Schema)
 		if schema == nil {
 			return nil, pgerror.New(pgerror.InvalidSchemaName, "schema \"%s\" does not exist", n.Schema)
+		}
+		if err := s.catalogSource().CheckUsage(expr.QuoteIdent(n.Schema) + "." + expr.QuoteIdent(n.Name)); err != nil {
+			return nil, err
 		}
 		schemas = []object.OID{schema.ID}
 	}

@@ -92,8 +92,16 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 }
 
 // relation finds what a text like 'schema.name' stands for, as regclass does: find is asked for
-// each schema that it may be in.
+// each schema that it may be in. The role needs USAGE on the schema.
 func (s *Session) relation(text string, find func(catalog.Name) bool) error {
+	if err := s.catalogSource().CheckUsage(text); err != nil {
+		return err
+	}
+	return s.uncheckedRelation(text, find)
+}
+
+// uncheckedRelation is relation without the privilege check, for a text that may stand for an OID or come from a stored expression.
+func (s *Session) uncheckedRelation(text string, find func(catalog.Name) bool) error {
 	missing := pgerror.New(pgerror.UndefinedTable, "relation \"%s\" does not exist", text)
 	var parts []string
 	for rest := strings.TrimSpace(text); ; {

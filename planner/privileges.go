@@ -30,12 +30,53 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 		}
 		actor, given = snap.Actor(id), given[1:]
 	}
+	if kind, ok := withoutGrants[function]; ok {
+		return s.hasFixedPrivilege(actor, kind, given[0], given[1].Text())
+	}
+	if ofRelation := !slices.Contains([]string{"has_schema_privilege", "has_database_privilege", "pg_has_role"}, function); ofRelation && given[0].Kind() == datum.KindText {
+		if err := s.catalogSource().CheckUsage(given[0].Text()); err != nil {
+			return datum.Null, err
+		}
+	}
 	args, ok := s.privilegeNames(snap, function, given)
 	if !ok {
 		return datum.Null, nil // there is nothing of that number
 	}
 	has, err := s.may(snap, actor, function, args, about)
 	return datum.NewBool(has), err
+}
+
+// fixedPrivilege is the only privilege on a kind of object for which there is no GRANT. Every role has it.
+type fixedPrivilege struct {
+	name   string
+	lookup datum.Type // resolves the names of the objects
+}
+
+// withoutGrants lists the functions that ask about such objects.
+var withoutGrants = map[string]fixedPrivilege{
+	"has_type_privilege":     {"USAGE", datum.RegType},
+	"has_function_privilege": {"EXECUTE", datum.RegProcedure},
+}
+
+// hasFixedPrivilege is hasPrivilege for the functions in withoutGrants.
+func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of datum.Datum, privileges string) (datum.Datum, error) {
+	if of.Kind() == datum.KindText {
+		if _, err := s.catalogSource().OIDOf(kind.lookup, of.Text()); err != nil {
+			return datum.Null, err
+		}
+	} else if s.catalogSource().NameOf(kind.lookup, uint32(of.Int())) == "" {
+		return datum.Null, nil
+	}
+	has := false
+	for text := range strings.SplitSeq(privileges, ",") {
+		text = strings.TrimSpace(text)
+		word, option := strings.CutSuffix(strings.ToUpper(text), " WITH GRANT OPTION")
+		if word != kind.name {
+			return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
+		}
+		has = has || !option || actor.Superuser
+	}
+	return datum.NewBool(has), nil
 }
 
 // may is hasPrivilege for a role and names. The privileges are args[about].
@@ -92,10 +133,10 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 		switch oid := uint32(a.Int()); {
 		case i > 0: // a column, whose table is known
 			t, err := s.tableNamed(args[0])
-			if err != nil || oid == 0 || int(oid) > len(t.Columns) {
+			if err != nil {
 				return nil, false
 			}
-			args[i] = t.Columns[oid-1].Name
+			args[i] = t.PrivilegeColumnName(int(a.Int()) - 1)
 		case function == "has_schema_privilege":
 			args[i] = snap.SchemaName(object.OID(oid))
 		case function == "has_database_privilege" && object.OID(oid) == snap.DatabaseOID():
@@ -149,8 +190,8 @@ func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string)
 	}
 	need := catalog.Need{OID: t.OID, Class: catalog.TableClass}
 	if function == "has_column_privilege" {
-		i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == args[1] && !c.Dropped })
-		if i < 0 {
+		i := t.PrivilegeColumn(args[1])
+		if i == catalog.NoColumn {
 			return need, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", args[1], t.Name)
 		}
 		need.Columns = []int{i}
@@ -198,6 +239,6 @@ func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID,
 // tableNamed finds the table that a text names.
 func (s *Session) tableNamed(text string) (t *catalog.Table, err error) {
 	snap := s.catalog()
-	err = s.relation(text, func(n catalog.Name) bool { t = snap.Names[n]; return t != nil })
+	err = s.uncheckedRelation(text, func(n catalog.Name) bool { t = snap.Names[n]; return t != nil })
 	return t, err
 }

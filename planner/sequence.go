@@ -148,7 +148,7 @@ func (s *Session) writesSequence(function string, seq *catalog.Definition) error
 // findSequence finds the sequence that a text names.
 func (s *Session) findSequence(text string) (seq *catalog.Definition, err error) {
 	snap, table := s.catalog(), ""
-	err = s.relation(text, func(n catalog.Name) bool {
+	err = s.uncheckedRelation(text, func(n catalog.Name) bool {
 		if seq = snap.Definition(n); seq == nil && snap.Names[n] != nil {
 			table = n.Name
 		}

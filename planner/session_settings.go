@@ -110,7 +110,7 @@ func (s *Session) set(name, value string, local bool) error {
 		s.auditIdentity(key, value, err)
 		return err
 	}
-	if key == settings.ReplicationRole && !s.actor().Superuser {
+	if known.ForSuperusers() && !s.actor().Superuser {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", key)
 	}
 	kept, err := s.readSetting(known, value)
@@ -176,7 +176,7 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	switch {
 	case known == nil && !settings.Custom(key):
 		return "", "", settings.ErrUnknown(st.Name)
-	case known != nil && (known.ForRoles() || key == settings.ReplicationRole):
+	case known != nil && (known.ForRoles() || known.ForSuperusers()):
 		if !s.actor().Superuser {
 			return "", "", pgerror.New(pgerror.InsufficientPrivilege, "permission denied to set parameter \"%s\"", known.Name)
 		}

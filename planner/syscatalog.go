@@ -101,6 +101,17 @@ func (n names) OIDOf(t datum.Type, name string) (uint32, error) {
 	return n.catalogSource().OIDOf(t, name)
 }
 
+// Stored returns the names for the text of a stored view or policy, which were checked when it was created.
+func (n names) Stored() datum.Names { return storedNames{n} }
+
+// storedNames resolves names without checking the privileges on their schemas.
+type storedNames struct{ names }
+
+// OIDOf implements datum.Names.
+func (n storedNames) OIDOf(t datum.Type, name string) (uint32, error) {
+	return n.catalogSource().UncheckedOIDOf(t, name)
+}
+
 // EnumValues implements datum.Names.
 func (n names) EnumValues(t datum.Type) (name string, values []datum.Datum) {
 	return n.catalog().EnumValues(t)

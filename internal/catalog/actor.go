@@ -151,7 +151,7 @@ func (a *Actor) may(e *Entry, n *Need) bool {
 	if len(n.Columns) == 0 {
 		t := a.in.TableByOID(e.OID)
 		for c, l := range e.Columns {
-			if missing&^l.Of(a.Has) == 0 && t != nil && !t.Columns[c].Dropped {
+			if missing&^l.Of(a.Has) == 0 && t != nil && c >= 0 && !t.Columns[c].Dropped {
 				return true
 			}
 		}

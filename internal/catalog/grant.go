@@ -21,7 +21,7 @@ type Grant struct {
 	// nobody is warned of those that the actor cannot give.
 	Rights privilege.Set
 	All    bool
-	// Columns are those on single columns of a table, by their indexes in Columns of Table.
+	// Columns are those on single columns of a table, by Table.PrivilegeColumn.
 	Columns map[int]privilege.Set
 	Table   *Table
 	// Option is WITH GRANT OPTION, or GRANT OPTION FOR.
@@ -44,7 +44,7 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 	w := &granting{Actor: a, Grant: g, entry: *e, change: privilege.Change{Owner: e.Owner, Has: a.in.HasPrivileges(), Cascade: g.Cascade}}
 	whole := e.Privileges()
 	if g.Rights != 0 {
-		next, err := w.list(whole, whole, g.Rights, -1)
+		next, err := w.list(whole, whole, g.Rights, NoColumn)
 		if err != nil {
 			return *e, nil, err
 		}
@@ -77,17 +77,21 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 	return w.entry, w.warnings, nil
 }
 
-// list changes one access control list; column is -1 where it is that of the whole. valid are the
+// list changes one access control list; column is NoColumn where it is that of the whole. valid are the
 // grants that hold there, of the whole too.
 func (w *granting) list(l, valid privilege.List, rights privilege.Set, column int) (privilege.List, *pgerror.Error) {
 	as, may := w.grantor(valid, rights)
-	if may == 0 && w.rights(&w.entry, valid) == 0 {
-		if column >= 0 {
-			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for column \"%s\" of relation \"%s\"", w.Table.Columns[column].Name, w.Name)
+	held := w.rights(&w.entry, valid)
+	if column != NoColumn {
+		held &= OfColumns
+	}
+	if may == 0 && held == 0 {
+		if column != NoColumn {
+			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for column \"%s\" of relation \"%s\"", w.Table.PrivilegeColumnName(column), w.Name)
 		}
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for %s %s", w.entry.Class, w.Name)
 	}
-	if _, named := w.Columns[column]; named || column < 0 {
+	if _, named := w.Columns[column]; named || column == NoColumn {
 		w.warn(rights, may, column)
 	}
 	if may == 0 {
@@ -136,7 +140,7 @@ func (a *Actor) Gives(e *Entry, right privilege.Set, columns []int) bool {
 
 // warn says what was asked for and could not be done.
 func (w *granting) warn(rights, may privilege.Set, column int) {
-	all := column < 0 && w.All || column >= 0 && rights == OfColumns
+	all := column == NoColumn && w.All || column != NoColumn && rights == OfColumns
 	if may == rights || may != 0 && all {
 		return
 	}
@@ -148,8 +152,8 @@ func (w *granting) warn(rights, may privilege.Set, column int) {
 		code, done = pgerror.PrivilegeNotRevoked, "could be revoked"
 	}
 	what := "\"" + w.Name + "\""
-	if column >= 0 {
-		what = "column \"" + w.Table.Columns[column].Name + "\" of relation " + what
+	if column != NoColumn {
+		what = "column \"" + w.Table.PrivilegeColumnName(column) + "\" of relation " + what
 	}
 	w.warnings = append(w.warnings, pgerror.New(code, "%s privileges %s for %s", some, done, what))
 }

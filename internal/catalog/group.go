@@ -152,6 +152,21 @@ func Members(tables map[object.TableID]*Table, group object.TableID) []*Table {
 	return members
 }
 
+// GroupNamed lists the tables that have the placement groups which a name means in a schema, ascending by id. The table
+// except is ignored. If concurrent transactions have given the name to different groups, those of the oldest table count.
+func GroupNamed(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
+	var oldest *Table
+	for _, t := range tables {
+		if t.Grouped() && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
+			oldest = t
+		}
+	}
+	if oldest == nil {
+		return nil
+	}
+	return slices.DeleteFunc(Members(tables, oldest.Placement.Group.ID), func(t *Table) bool { return t.ID == except })
+}
+
 // Placed returns the descriptor that says how ids of a table, or of a group, are placed; nil
 // where there is neither.
 func (s *Snapshot) Placed(id object.TableID) *Table {

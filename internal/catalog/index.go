@@ -160,6 +160,20 @@ func (t *Table) EntryTable(x *Index) *Table {
 	return e
 }
 
+// RowTable returns the table with the given id. For the id of a global index's entry table it returns the indexed table.
+// It returns nil if there is neither.
+func (s *Snapshot) RowTable(id object.TableID) *Table {
+	if t := s.Tables[id]; t != nil {
+		return t
+	}
+	for _, t := range s.Tables {
+		if slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Entries == id }) {
+			return t
+		}
+	}
+	return nil
+}
+
 // EntryTables are those of all indexes that have entries, but for those which another descriptor of the
 // table has too; nil: none is left out.
 func (t *Table) EntryTables(but *Table) (list []*Table) {

@@ -117,5 +117,5 @@ func sameAttributes(a, b *Role) bool {
 	x, y := *a, *b
 	x.MemberOf, y.MemberOf = nil, nil
 	return x.Name == y.Name && x.CreateRole == y.CreateRole && x.CreateDB == y.CreateDB && x.Login == y.Login && x.NoInherit == y.NoInherit &&
-		x.Connections == y.Connections && x.ValidUntil.Equal(y.ValidUntil) && x.Secret == y.Secret
+		x.Connections == y.Connections && x.ValidUntil.Equal(y.ValidUntil) && x.Secret == y.Secret && x.Comment == y.Comment
 }

@@ -135,7 +135,7 @@ func New(ctx context.Context, c Config) *Binder {
 	b.format.Meter, b.format.Reserve, b.Config.Format = literalMeter{b}, b.constant, &b.format
 	b.literals = expr.NewLiterals(&b.format)
 	b.Context, b.folder.Interrupt, b.optimizer.Folder = ctx, ctx, &b.folder
-	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, c.Statistics, c.Peek, c.Disabled
+	b.optimizer.Rows, b.optimizer.Statistics, b.optimizer.Peek, b.optimizer.Disabled = c.Rows, b.statistics, c.Peek, c.Disabled
 	b.optimizer.Grow = b.growByNodes
 	return b
 }
@@ -181,6 +181,8 @@ type Binder struct {
 	needs          []catalog.Need
 	// securedTables are those of tables that have row level security.
 	securedTables []*catalog.Table
+	// rowsHidden holds the tables in which row security hides rows from the statement.
+	rowsHidden map[object.OID]bool
 	// ownerSecured says that row level security was asked for the owner of a view, who may change.
 	ownerSecured bool
 	// naming is set while a condition of a policy is bound, conditions are those that were, and

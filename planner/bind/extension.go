@@ -39,7 +39,7 @@ func (b *Binder) hasFunction(e *ast.Call) bool {
 	if e.Schema == "" || e.Schema == "pg_catalog" {
 		return true
 	}
-	extension, schema := expr.ExtensionOf(e.Name), b.SchemaNamed(e.Schema)
+	extension, schema := expr.ExtensionOf(e.Name), b.LookupSchema(e.Schema)
 	return extension != "" && schema != nil && b.installed(extension, schema.ID)
 }
 

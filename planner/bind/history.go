@@ -23,7 +23,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 			At(s.Table.Position())
 	}
 	b.Use(t)
-	b.Need(t.OID, privilege.Select)
+	b.Need(t.OID, privilege.Select, catalog.WholeTable) // as for the column _partition
 	r, err := b.tableRelation(t, &s.Table, 0)
 	if err != nil {
 		return nil, err

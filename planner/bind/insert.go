@@ -71,7 +71,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if n.Conflict == command.ConflictUpdates {
 		i := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.computed != nil && c.name == "xmax" })
 		if i >= 0 {
-			r.columns[i].computed, r.columns[i].x = nil, replacedVersion(n.Table)
+			r.columns[i].x = replacedVersion(n.Table)
 		}
 	}
 	columns, project, err := b.returning(s.Returning, &Scope{relations: []*relation{r}})

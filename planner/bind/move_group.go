@@ -47,6 +47,7 @@ func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 			if own, err = expr.MapColumns(where, func(i int) int { return sameColumn(first, t, i) }); err != nil {
 				return nil, err
 			}
+			b.needConditionColumns(t, own)
 		}
 		secure, err := b.visible(t, catalog.SelectRows) // a group is found by the rows that its sender may see, and moves whole
 		if err != nil {
@@ -68,22 +69,33 @@ func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "MOVE", Root: root}, nil
 }
 
+// needConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads. The number of
+// groups that were moved tells which keys each table has.
+func (b *Binder) needConditionColumns(t *catalog.Table, where expr.Expr) {
+	columns := make(map[int]bool)
+	expr.Columns(where, columns)
+	for c := range columns {
+		if c >= len(t.Columns) {
+			c = catalog.WholeTable
+		}
+		b.Need(t.OID, privilege.Select, c)
+	}
+}
+
 // groupTables finds the tables that have the groups of a name: in its schema, or in the first one of the
 // search path that has some.
 func (b *Binder) groupTables(n ast.TableName) ([]*catalog.Table, error) {
 	path := b.Path()
 	if n.Schema != "" {
-		schema := b.Config.Catalog.Schema(n.Schema)
+		schema := b.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil, NoSchema(n.Schema).At(n.Position())
 		}
 		path = []object.OID{schema.ID}
 	}
 	for _, schema := range path {
-		for id, t := range b.Config.Catalog.Groups {
-			if t.Schema == schema && t.Placement.Group.Name == n.Name {
-				return catalog.Members(b.Config.Catalog.Tables, id), nil
-			}
+		if tables := catalog.GroupNamed(b.Config.Catalog.Tables, schema, n.Name, 0); tables != nil {
+			return tables, nil
 		}
 	}
 	err := pgerror.New(pgerror.UndefinedObject, "groups %q do not exist", Qualified(n)).At(n.Position())

@@ -9,15 +9,14 @@ import (
 )
 
 // Need notes that who executes the plan must have rights on a table, or on the columns of it
-// that the statement names, by their indexes. A system column, -1, is none of them: it needs
-// the rights as the table does.
+// that the statement names, by their indexes (see catalog.Table.PrivilegeColumn).
 func (b *Binder) Need(table object.OID, rights privilege.Set, columns ...int) {
 	needColumns(b.NeedOf(catalog.Need{OID: table, Class: catalog.TableClass, Rights: rights}), columns)
 }
 
 func needColumns(n *catalog.Need, columns []int) {
 	for _, c := range columns {
-		if at, noted := slices.BinarySearch(n.Columns, c); c >= 0 && !noted {
+		if at, noted := slices.BinarySearch(n.Columns, c); c != catalog.NoColumn && !noted {
 			n.Columns = slices.Insert(n.Columns, at, c)
 		}
 	}

@@ -249,7 +249,9 @@ func (b *Binder) missingRow(r *relation, fields []expr.Expr, n ast.Node) (expr.E
 	case *logical.Table:
 		at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 })
 		if at >= 0 {
-			return expr.NewIsNull(b.reference(r.columns[at], n), false)
+			system := r.columns[at]
+			system.derived = true // its value is not revealed, so it needs no privilege
+			return expr.NewIsNull(b.reference(system, n), false)
 		}
 	case *logical.Subquery: // gets a column that is never NULL
 		q := rows.Query

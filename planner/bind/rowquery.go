@@ -151,7 +151,7 @@ func (n *naming) noteColumns(needs []catalog.Need) {
 	for i := range n.tables {
 		for _, need := range needs {
 			if need.View == 0 && need.Class == catalog.TableClass && need.OID == n.tables[i].Table && need.Rights == privilege.Select {
-				n.tables[i].Used = slices.Clone(need.Columns)
+				n.tables[i].Used = slices.DeleteFunc(slices.Clone(need.Columns), func(c int) bool { return c < 0 }) // system columns cannot change
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/expr"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -36,6 +37,10 @@ func (b *Binder) secured(t *catalog.Table) (*catalog.Actor, error) {
 		}
 		return nil, err
 	}
+	if b.rowsHidden == nil {
+		b.rowsHidden = make(map[object.OID]bool)
+	}
+	b.rowsHidden[t.OID] = true
 	return actor, nil
 }
 

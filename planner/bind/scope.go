@@ -237,7 +237,7 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 		name = c.label
 	}
 	if c.table != 0 && !c.derived {
-		b.Need(c.table, privilege.Select, int(c.attr)-1)
+		b.Need(c.table, privilege.Select, c.privilegeColumns()...)
 	}
 	for _, n := range c.needs {
 		needColumns(b.note(n), n.Columns)
@@ -245,7 +245,7 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	if c.in != nil {
 		c.in.read = true
 	}
-	if c.computed != nil {
+	if c.computed != nil && c.x == nil {
 		return c.computed.column(&c)
 	}
 	index := c.index

@@ -70,3 +70,23 @@ func function(name string, args ...expr.Expr) expr.Expr {
 	}
 	return x
 }
+
+// privilegeColumns lists the columns on which a role needs SELECT to read c, unless it has SELECT on the table.
+func (c *scopeColumn) privilegeColumns() []int {
+	switch {
+	case c.attr > 0:
+		return []int{int(c.attr) - 1}
+	case c.computed == nil: // ssmr's own system columns; _partition can depend on any column
+		return []int{catalog.WholeTable}
+	}
+	t := c.computed.Table
+	columns := []int{t.PrivilegeColumn(c.name)}
+	if c.name == "ctid" { // it encodes the primary key
+		for _, k := range t.PrimaryKey {
+			if !t.Columns[k].Hidden {
+				columns = append(columns, k)
+			}
+		}
+	}
+	return columns
+}

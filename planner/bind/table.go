@@ -56,7 +56,7 @@ func (b *Binder) search(n ast.TableName) (Target, error) {
 
 // lookupIn finds the table of a name that says its schema.
 func (b *Binder) lookupIn(n ast.TableName) (Target, error) {
-	schema := b.SchemaNamed(n.Schema)
+	schema := b.LookupSchema(n.Schema)
 	if schema == nil {
 		return Target{}, noRelation(n)
 	}
@@ -64,7 +64,6 @@ func (b *Binder) lookupIn(n ast.TableName) (Target, error) {
 		if catalog.OthersTemporary(schema.Name, b.Config.Temporary) && !b.Drops {
 			return Target{}, OthersTemporary()
 		}
-		b.NeedSchema(schema.ID, privilege.Usage)
 		b.schemas = append(b.schemas, catalog.SchemaRef{ID: schema.ID, Version: schema.Version})
 		return t, nil
 	}
@@ -203,6 +202,16 @@ func (b *Binder) Use(t *catalog.Table) {
 
 func NoSchema(name string) *pgerror.Error {
 	return pgerror.New(pgerror.InvalidSchemaName, "schema %q does not exist", name)
+}
+
+// LookupSchema finds the schema in which a qualified name is looked up, and requires the USAGE privilege on it. It returns
+// nil if there is no such schema. The names in a stored view or policy were checked when it was created, and need no privilege.
+func (b *Binder) LookupSchema(name string) *catalog.Schema {
+	schema := b.SchemaNamed(name)
+	if schema != nil && (b.naming == nil || b.naming.noting) {
+		b.NeedSchema(schema.ID, privilege.Usage)
+	}
+	return schema
 }
 
 // SchemaNamed finds a schema; nil if there is none.

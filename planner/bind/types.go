@@ -178,7 +178,7 @@ func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 	snap := b.Config.Catalog
 	name := catalog.Name{Name: n.Name, Space: catalog.Types}
 	if n.Schema != "" {
-		schema := b.SchemaNamed(n.Schema)
+		schema := b.LookupSchema(n.Schema)
 		if schema == nil {
 			return nil
 		}

@@ -121,6 +121,9 @@ func (b *Binder) keptFormat() *datum.Format {
 	if b.Config.Format != nil {
 		f.Names = b.Config.Format.Names
 	}
+	if checked, ok := f.Names.(interface{ Stored() datum.Names }); ok { // readers need no USAGE on the schemas that it names
+		f.Names = checked.Stored()
+	}
 	return f
 }
 

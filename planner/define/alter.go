@@ -190,7 +190,7 @@ func (b *binder) tableOwner(s *ast.AlterTable, x *ast.SetOwner) (*plan.Plan, err
 
 // newTableOwner gives a table, and its sequences, another owner.
 func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeEntries, error) {
-	change, err := b.newOwner(t.OID, catalog.TableClass, x.Owner)
+	change, err := b.newOwnerIn(t.Schema, t.OID, catalog.TableClass, x.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (b *binder) newTableOwner(t *catalog.Table, x *ast.SetOwner) (*plan.ChangeE
 			}
 		}
 	}
-	return change, b.mayHold(t, x.Owner)
+	return change, nil
 }
 
 // setOwner is OWNER TO beside other actions. Of several the last one counts.
@@ -213,19 +213,6 @@ func (a *alterer) setOwner(x *ast.SetOwner) error {
 		a.plan.Drop.Entries = owned.Change.Set
 	}
 	return err
-}
-
-// mayHold refuses a new owner that could not make the table itself, unless a superuser names it.
-func (b *binder) mayHold(t *catalog.Table, name ast.RoleName) error {
-	snap := b.Config.Catalog
-	owner, err := b.holderID(name)
-	if err != nil || snap.Actor(b.Config.Role).Superuser || snap.Entry(t.OID, catalog.TableClass).Owner == owner {
-		return err
-	}
-	if refusal := snap.Actor(owner).Refuse(&catalog.Need{OID: t.Schema, Class: catalog.SchemaClass, Rights: privilege.Create}); refusal != nil {
-		return b.Denied(refusal)
-	}
-	return nil
 }
 
 // clone copies a descriptor as deep as a change may reach.
@@ -335,6 +322,10 @@ func (a *alterer) finish(ctx context.Context) error {
 	} else if err := a.binder.checkRules(a.table); err != nil {
 		return err
 	}
+	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
+	if slices.ContainsFunc(a.table.Indexes, newIndex) || len(a.binder.newSequences) > 0 {
+		a.binder.NeedSchema(a.table.Schema, privilege.Create)
+	}
 	a.limitIndexes()
 	a.table.GroupEntries()
 	if err := a.binder.checkSize(a.table); err != nil {
@@ -412,6 +403,11 @@ func (a *alterer) setSchema(x *ast.SetSchema) error {
 		return nil
 	case a.binder.relationExists(catalog.Name{Schema: schema.ID, Name: a.table.Name}):
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
+	}
+	if g := a.table.Placement.Group; g.ID != 0 {
+		if others := catalog.GroupNamed(a.binder.Config.Catalog.Tables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
+			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
+		}
 	}
 	a.binder.NeedSchema(schema.ID, privilege.Create)
 	a.table.Schema, a.changed = schema.ID, true

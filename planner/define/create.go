@@ -38,6 +38,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, err
 	}
 	p := &plan.Plan{Tag: "CREATE TABLE"}
+	b.NeedSchema(schema, privilege.Create)
 	if b.relationExists(catalog.Name{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
@@ -45,7 +46,6 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: &catalog.Table{Name: s.Name.Name}, IfNotExists: true}, Exists: true}
 		return p, nil
 	}
-	b.NeedSchema(schema, privilege.Create)
 	d := &definer{binder: b, table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
 	at := 0
 	for i := range s.Likes {

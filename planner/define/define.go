@@ -27,6 +27,9 @@ type binder struct {
 	newSequences   []*catalog.Definition // of its columns
 }
 
+// actor returns the role that executes the statement.
+func (b *binder) actor() *catalog.Actor { return b.Config.Catalog.Actor(b.Config.Role) }
+
 func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
 	switch s := stmt.(type) {
 	case *ast.CreateTable:

@@ -100,7 +100,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	}
 	switch {
 	case s.Owner != nil:
-		p.Root, err = b.newOwner(old.OID, old.Class, *s.Owner)
+		p.Root, err = b.newOwnerIn(old.Schema, old.OID, old.Class, *s.Owner)
 		return p, err
 	case s.Rename != nil:
 		next.Name = s.Rename.Name

@@ -152,7 +152,7 @@ func (d *definer) namesNew(n *ast.TableName) bool {
 		return false
 	}
 	if n.Schema != "" {
-		schema := d.binder.SchemaNamed(n.Schema)
+		schema := d.binder.LookupSchema(n.Schema)
 		return schema != nil && schema.ID == d.table.Schema
 	}
 	for _, schema := range d.binder.Path() {

@@ -121,6 +121,7 @@ func (g *granter) objects() error {
 			}
 			continue
 		}
+		g.binder.NeedSchema(schema.ID, privilege.Usage)
 		if err := g.allOf(schema); err != nil {
 			return err
 		}
@@ -222,8 +223,8 @@ func (g *granter) table(t *catalog.Table) error {
 			return err
 		}
 		for _, name := range p.Columns {
-			i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == name.Name && !c.Dropped })
-			if i < 0 {
+			i := t.PrivilegeColumn(name.Name)
+			if i == catalog.NoColumn {
 				return pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", name.Name, t.Name)
 			}
 			if g.Columns == nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
@@ -110,6 +111,36 @@ func (d *definer) groupedKey(options map[string]string) error {
 		return nil
 	}
 	return d.unique(&ast.Constraint{Kind: ast.PrimaryKeyConstraint, Name: name}, declared)
+}
+
+// joinGroups checks that t may share the placement groups that g names, if other tables already have them. It returns g
+// with the id of those groups; the oracle rejects the change if the name has come to mean other groups. named is false if
+// the name is only the default, the table's own name.
+//
+// A table constrains how the groups that it shares are placed and moved, so the role must own, or have the MOVE privilege on,
+// every table that has them.
+func (b *binder) joinGroups(t *catalog.Table, g catalog.Group, named bool) (catalog.Group, error) {
+	if g.Columns == 0 || g.ID != 0 {
+		return g, nil
+	}
+	snap := b.Config.Catalog
+	actor, owner := b.actor(), b.Config.Role
+	if t.OID != 0 {
+		owner = snap.Entry(t.OID, catalog.TableClass).Owner
+	}
+	for _, member := range catalog.GroupNamed(snap.Tables, t.Schema, g.Name, t.ID) {
+		e := snap.Entry(member.OID, catalog.TableClass)
+		if !named && e.Owner != owner { // another role could have taken the name to attach its table to this one
+			return g, pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist", g.Name).
+				WithDetail("Table %q of another role has them.", member.Name).
+				WithHint("Set option %q to share these groups or to choose another name.", catalog.GroupNameOption)
+		}
+		if !actor.Owns(e) {
+			b.Need(member.OID, privilege.Move)
+		}
+		g.ID = member.Placement.Group.ID
+	}
+	return g, nil
 }
 
 // setGroup gives a table, whose policy has accepted it, its group.

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/index"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -314,6 +315,7 @@ func (d *definer) unique(con *ast.Constraint, columns []int) error {
 
 // dropIndex binds DROP INDEX.
 func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, error) {
+	b.Drops = true
 	var all []*alterer
 	var notices []plan.Notice
 	for _, n := range s.Names {
@@ -447,6 +449,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 	if s.To.Name == "" {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
 	}
+	b.NeedSchema(a.table.Schema, privilege.Create)
 	if b.relationExists(catalog.Name{Schema: a.table.Schema, Name: s.To.Name}) {
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.To.Name)
 	}
@@ -466,7 +469,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog.Index, err error) {
 	schemas := b.Path()
 	if n.Schema != "" {
-		schema := b.SchemaNamed(n.Schema)
+		schema := b.LookupSchema(n.Schema)
 		if schema == nil && ifExists {
 			return &alterer{plan: &plan.AlterTable{None: true, Notices: []plan.Notice{skipping("schema %q does not exist", n.Schema)}}}, nil, nil
 		}
@@ -479,7 +482,11 @@ func (b *binder) indexOf(n ast.TableName, ifExists bool) (a *alterer, x *catalog
 	for _, schema := range schemas {
 		if t, _ := b.Config.Catalog.IndexNamed(catalog.Name{Schema: schema, Name: n.Name}); t != nil {
 			b.Use(t)
-			b.NeedOwner(t.OID, catalog.TableClass)
+			owner := catalog.Need{OID: t.OID, Class: catalog.TableClass, Owner: true}
+			if b.Drops {
+				owner.Within = t.Schema
+			}
+			b.NeedOf(owner)
 			a = newAlterer(b, t)
 			if i := slices.IndexFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Name == n.Name }); i >= 0 {
 				x = &a.table.Indexes[i]

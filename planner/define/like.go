@@ -19,7 +19,7 @@ func (d *definer) like(l *ast.LikeTable) error {
 	if from == nil {
 		return pgerror.NotSupported("LIKE a relation of the system").At(l.Position())
 	}
-	d.binder.NeedOf(catalog.Need{OID: from.OID, Class: catalog.TableClass, Rights: privilege.Select})
+	d.binder.Need(from.OID, privilege.Select, catalog.WholeTable)
 	to := make(map[int]int, len(from.Columns))
 	for i := range from.Columns {
 		if c := &from.Columns[i]; !c.Dropped && !c.Hidden {

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -27,6 +28,20 @@ func (b *binder) newOwner(id object.OID, c catalog.Class, name ast.RoleName) (*p
 		out.Change.Set = []catalog.Entry{e}
 	}
 	return out, nil
+}
+
+// newOwnerIn is newOwner for an object in a schema. The new owner must be able to create objects there, unless a superuser
+// makes the change.
+func (b *binder) newOwnerIn(schema, id object.OID, c catalog.Class, name ast.RoleName) (*plan.ChangeEntries, error) {
+	change, err := b.newOwner(id, c, name)
+	if err != nil || len(change.Change.Set) == 0 || b.actor().Superuser {
+		return change, err
+	}
+	owner := b.Config.Catalog.Actor(change.Change.Set[0].Owner)
+	if denied := owner.Refuse(&catalog.Need{OID: schema, Class: catalog.SchemaClass, Rights: privilege.Create}); denied != nil {
+		return nil, b.Denied(denied)
+	}
+	return change, nil
 }
 
 // entries are those of all that the catalog has, ascending by their numbers.

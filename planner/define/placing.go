@@ -150,8 +150,12 @@ func (b *binder) place(ctx context.Context, t *catalog.Table, policy string, opt
 	if len(options) == 0 {
 		options = nil
 	}
+	_, named := options[catalog.GroupNameOption]
 	group, options, err := groupOf(t, options)
 	if err != nil {
+		return err
+	}
+	if group, err = b.joinGroups(t, group, named); err != nil {
 		return err
 	}
 	t.Placement.Group = group // policies want to know

@@ -202,11 +202,33 @@ func (b *binder) alterRole(s *ast.AlterRole) (*plan.Plan, error) {
 		role.Name = s.Rename.Name
 	}
 	for i := range s.Options {
+		if err := b.checkRoleOption(role, s.Options[i].Kind); err != nil {
+			return nil, err
+		}
 		if err := b.setRole(role, &s.Options[i]); err != nil {
 			return nil, err
 		}
 	}
 	return r.plan("ALTER ROLE"), nil
+}
+
+// checkRoleOption fails if the current role may not name an option in ALTER ROLE, even with the value that it already has.
+// catalog.Snapshot.MayChangeRoles checks the resulting change.
+func (b *binder) checkRoleOption(role *catalog.Role, option ast.RoleOptionKind) error {
+	message := "permission denied"
+	switch by := b.actor(); {
+	case by.Superuser:
+		return nil
+	case role.Superuser || option == ast.RoleSuperuser:
+		message = "must be superuser to alter superuser roles or change superuser attribute"
+	case role.Replication || option == ast.RoleReplication:
+		message = "must be superuser to alter replication roles or change replication attribute"
+	case option == ast.RoleBypassRLS:
+		message = "must be superuser to change bypassrls attribute"
+	case by.CreateRole, by.ID == role.ID && option == ast.RolePassword:
+		return nil
+	}
+	return pgerror.New(pgerror.InsufficientPrivilege, "%s", message)
 }
 
 // alterSettings binds what sessions of a role, or of a database, begin with.
@@ -247,6 +269,9 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 
 // dropRole binds DROP ROLE.
 func (b *binder) dropRole(s *ast.DropRole) (*plan.Plan, error) {
+	if by := b.actor(); !by.Superuser && !by.CreateRole {
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to drop role")
+	}
 	p := &plan.ChangeRoles{}
 	for _, name := range s.Names {
 		if err := b.Interrupted(); err != nil {

@@ -24,6 +24,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 	}
 	out := &plan.ChangeDefinitions{}
 	p := &plan.Plan{Tag: "CREATE SEQUENCE", Root: out}
+	b.NeedSchema(schema, privilege.Create)
 	if b.relationExists(catalog.Name{Schema: schema, Name: s.Name.Name}) {
 		if !s.IfNotExists {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
@@ -31,7 +32,6 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*plan.Plan, error) {
 		out.Notices = []plan.Notice{plan.ExistsNotice(s.Name.Name)}
 		return p, nil
 	}
-	b.NeedSchema(schema, privilege.Create)
 	d := catalog.Definition{Class: catalog.SequenceClass, Schema: schema, Name: s.Name.Name, Sequence: catalog.NewSequence(datum.Int8)}
 	if err := b.setSequence(&d, &s.Options, true); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 	next := *old
 	switch {
 	case s.Owner != nil:
-		change, err := b.newOwner(old.OID, catalog.SequenceClass, *s.Owner)
+		change, err := b.newOwnerIn(old.Schema, old.OID, catalog.SequenceClass, *s.Owner)
 		if err == nil && len(change.Change.Set) > 0 && old.Sequence.Owner.Table != 0 {
 			return nil, b.ownedSequence("cannot change owner of sequence \""+old.Name+"\"", old)
 		}
@@ -75,6 +75,7 @@ func (b *binder) alterSequence(s *ast.AlterSequence) (*plan.Plan, error) {
 		return p, err
 	case s.Rename != nil:
 		next.Name = s.Rename.Name
+		b.NeedSchema(old.Schema, privilege.Create)
 		if b.relationExists(next.FullName()) {
 			return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", next.Name)
 		}

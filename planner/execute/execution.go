@@ -3,6 +3,8 @@ package execute
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -12,7 +14,6 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/memory"
 	"github.com/ssmr/ssmr/internal/pgerror"
-	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -291,31 +292,32 @@ func (e *Execution) toClient(err error) error {
 	if failed == nil || failed.Table == "" || failed.Code == pgerror.ForeignKeyViolation {
 		return err
 	}
-	snap := e.catalog()
-	for _, t := range e.plan.Tables {
-		if t.Name != failed.Table {
-			continue
-		}
-		copied := *failed
-		if schema := snap.SchemaByID(t.Schema); schema != nil {
+	copied := *failed
+	for _, t := range e.failedTables(failed.Table) {
+		if schema := e.catalog().SchemaByID(t.Schema); schema != nil {
 			copied.Schema = schema.Name
 		}
 		if !mayRead(e.settings.Actor, t, shownColumns(t, failed)) {
 			copied.Detail = ""
 		}
-		failed, err = &copied, &copied
-	}
-	if t := e.failedIn; t != nil && t.Name == failed.Table { // others may have its name, and the plan does not know where cascades go
-		copied := *failed
-		copied.Schema = snap.SchemaName(t.Schema)
-		failed, err = &copied, &copied
 	}
 	if failed.Code == pgerror.WithCheckOptionViolation { // it is about the view
-		copied := *failed
 		copied.Schema, copied.Table = "", ""
-		return &copied
 	}
-	return err
+	return &copied
+}
+
+// failedTables returns the tables that an error which names a table without its schema may be about.
+func (e *Execution) failedTables(name string) []*catalog.Table {
+	if t := e.failedIn; t != nil && t.Name == name {
+		return []*catalog.Table{t}
+	}
+	other := func(t *catalog.Table) bool { return t.Name != name }
+	if planned := slices.DeleteFunc(slices.Clone(e.plan.Tables), other); len(planned) > 0 {
+		return planned
+	}
+	// The plan does not list the tables that the actions of foreign keys change.
+	return slices.DeleteFunc(slices.Collect(maps.Values(e.catalog().Tables)), other)
 }
 
 // shownColumns are those whose values an error about a row of a table may show: of a duplicate key the key's.
@@ -338,11 +340,24 @@ func shownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
 
 // mayRead reports whether an actor may read columns of every row of a table.
 func mayRead(who func() *catalog.Actor, t *catalog.Table, columns []int) bool {
-	if who == nil {
-		return true
+	return who == nil || who().MayRead(t, columns...)
+}
+
+// actor returns the role that executes the statement, or nil if privileges are not checked.
+func (e *Execution) actor() *catalog.Actor {
+	if e.settings.Actor == nil {
+		return nil
 	}
-	actor := who()
-	return !actor.Secured(t) && actor.Refuse(&catalog.Need{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Select, Columns: columns}) == nil
+	return e.settings.Actor()
+}
+
+// warnOfFallback tells the client that t's placement policy was not followed. The notice can quote an error of the policy,
+// and that can quote any row, so only a role that may read the table gets it in full.
+func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
+	if !e.actor().MayReadPlacement(t) {
+		notice = fmt.Sprintf("placement policy %q was not followed", t.Placement.Policy)
+	}
+	e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: notice})
 }
 
 // permitted refuses a plan that needs what who executes it is not allowed. What the node has not

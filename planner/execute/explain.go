@@ -33,6 +33,9 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		return err
 	}
 	facts := e.facts.done()
+	if !e.mayExplainLocations(facts.Objects) {
+		facts.OmitLocations()
+	}
 	e.constraintFacts(facts, x.Plan.Root)
 	if sizes, err := e.x.TableSizes(ctx); err == nil { // without them the plan shows guesses
 		facts.Sizes = make(map[object.TableID]int64, len(sizes))
@@ -55,6 +58,16 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	}
 	e.rows = &operator.Kept{Rows: out}
 	return nil
+}
+
+// mayExplainLocations reports whether EXPLAIN may show keys and partitions. They can come from stored rows of any table
+// that the statement reads or writes, so the role must be able to read all of those tables.
+func (e *Execution) mayExplainLocations(objects []plan.FactObject) bool {
+	actor := e.actor()
+	hidden := func(t *catalog.Table) bool { return t != nil && !t.IsView() && !actor.MayRead(t, catalog.WholeTable) }
+	return !slices.ContainsFunc(e.plan.Tables, hidden) && !slices.ContainsFunc(objects, func(o plan.FactObject) bool {
+		return hidden(e.catalog().RowTable(o.ID.Table())) // foreign keys lead to tables that the plan does not list
+	})
 }
 
 // constraintFacts tells which constraints over several rows a write concerns, and whether they lead to other partitions.

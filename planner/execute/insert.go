@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -48,7 +47,7 @@ func (e *Execution) insert(ctx context.Context, n *plan.Insert) error {
 	in := &insertion{e: e, n: n}
 	err := in.insertRows(ctx)
 	if err == nil && in.notice != "" {
-		e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: in.notice})
+		e.warnOfFallback(n.Table, in.notice)
 	}
 	return err
 }

@@ -71,7 +71,7 @@ func (e *Execution) move(ctx context.Context, m *plan.Move) error {
 		return err
 	}
 	if search.notice != "" {
-		e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: search.notice})
+		e.warnOfFallback(m.Table, search.notice)
 	}
 	sum.tell(e.settings)
 	return nil

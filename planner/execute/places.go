@@ -275,8 +275,8 @@ func (w *writing) closedHome(ctx context.Context) error {
 	}
 	for _, it := range at {
 		if !exist[it.ID] {
-			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d accepts no objects, and is the home of key (%s) of table %q",
-				it.part, plan.KeyOrHex(w.table, it.ID), w.table.Name).
+			return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, w.table, "", "partition %d accepts no objects, and is the home of a row of table %q",
+				it.part, w.table.Name).WithDetail("The row has the key (%s).", plan.KeyOrHex(w.table, it.ID)).
 				WithHint("The table's placement follows from the key alone. ALTER PARTITION %d SET (accepting = true), or ALTER TABLE to a placement that is not static.", it.part)
 		}
 	}

@@ -2,6 +2,7 @@ package execute
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -83,6 +84,12 @@ func (r *historyRows) ask(ctx context.Context, id object.ID) error {
 			return errNotFormed()
 		}
 		places = []catalog.Placed{{To: home, Origin: catalog.Origin{Policy: r.table.Placement.Policy, Reason: HomeReason}}}
+	}
+	if !r.e.actor().MayReadPlacement(r.table) { // the reason may quote a row of another table in the placement group
+		places = slices.Clone(places)
+		for i := range places {
+			places[i].Reason = ""
+		}
 	}
 	r.places = places
 	return nil

@@ -70,7 +70,7 @@ func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datu
 	if e.settings.Catalog != nil {
 		snap = snap.In(e.settings.Catalog().Snapshot.Database)
 	}
-	return status.Rows(ctx, t, e.x.deps.Status, snap, e.sessions)
+	return status.Rows(ctx, t, e.x.deps.Status, snap, e.actor(), e.sessions)
 }
 
 // sessions are those of all nodes, as far as anybody tells.

@@ -171,11 +171,18 @@ var systemColumns = []column{
 }
 
 // systemColumnsOf are those of a class. Views and indexes have none.
-func systemColumnsOf(c *class) []column {
+func (s *Source) systemColumnsOf(c *class) []column {
 	if c.kind == viewKind || c.kind == indexKind {
 		return nil
 	}
-	return systemColumns
+	if c.table == nil || len(s.entryOf(c).Columns) == 0 {
+		return systemColumns
+	}
+	list, grants := slices.Clone(systemColumns), s.entryOf(c).Columns
+	for i := range list {
+		list[i].acl = grants[list[i].number-1]
+	}
+	return list
 }
 
 // plainColumn has the name and the declared type of a table's column.
@@ -216,7 +223,7 @@ func (s *Source) tableColumns(t *catalog.Table) []column {
 // pgAttribute is pg_attribute.
 func pgAttribute(r *rows) {
 	for _, c := range r.classesOf("attrelid") {
-		for _, a := range slices.Concat(systemColumnsOf(c), r.columnsOf(c)) {
+		for _, a := range slices.Concat(r.systemColumnsOf(c), r.columnsOf(c)) {
 			r.set("attrelid", integer(c.oid))
 			r.set("attname", text(a.name))
 			r.set("atttypid", integer(a.typ.OID))

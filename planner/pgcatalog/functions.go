@@ -51,7 +51,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_collation_is_visible":            isBuiltin("pg_collation"),
 	"pg_column_is_updatable":             isTable,
 	"pg_conversion_is_visible":           always(datum.Null),
-	"pg_current_logfile":                 always(datum.Null), // the log goes to stderr
+	"pg_current_logfile":                 currentLogfile,
 	"pg_describe_object":                 identifiedPart(func(x identified) string { return x.description }),
 	"pg_encoding_to_char":                encodingName,
 	"pg_function_is_visible":             functionVisible,
@@ -125,7 +125,7 @@ var catalogFunctions = map[string]catalogFunction{
 	"pg_stat_get_tuples_returned": always(datum.Null),
 
 	"pg_database_size":       databaseSize,
-	"pg_tablespace_size":     func(s *Source, _ []datum.Datum) (datum.Datum, error) { return s.bytesOf(s.allTables()) },
+	"pg_tablespace_size":     tablespaceSize,
 	"pg_indexes_size":        always(datum.NewInt(0)), // rows are stored by their keys
 	"pg_relation_size":       relationSize,
 	"pg_table_size":          relationSize,
@@ -292,8 +292,10 @@ func relationSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 // databaseSize is pg_database_size.
 func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	var in *catalog.Snapshot
+	need := catalog.Need{Class: catalog.DatabaseClass, Rights: privilege.Connect}
 	s.eachDatabase(func(oid object.OID, name string) bool {
 		if a[0].Kind() == datum.KindText && a[0].Text() == name || a[0].Kind() == datum.KindInt && oidOf(a[0]) == uint32(oid) {
+			need.OID = oid
 			if in = s.In(0); oid != catalog.Database {
 				in = s.In(oid)
 			}
@@ -302,9 +304,31 @@ func databaseSize(s *Source, a []datum.Datum) (datum.Datum, error) {
 	})
 	switch {
 	case in != nil:
+		if !s.mayWatch(nil) {
+			if denied := s.Actor.Refuse(&need); denied != nil {
+				return datum.Null, denied
+			}
+		}
 		return s.bytesOf(slices.DeleteFunc(s.allTables(), func(t *catalog.Table) bool { return in.SchemaByID(t.Schema) == nil }))
 	case a[0].Kind() == datum.KindText:
 		return datum.Null, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", a[0].Text())
+	}
+	return datum.Null, nil
+}
+
+// tablespaceSize is pg_tablespace_size. All tables are in the default tablespace, whose size every role may know.
+func tablespaceSize(s *Source, a []datum.Datum) (datum.Datum, error) {
+	const globalOID = 1664
+	if global := a[0].Kind() == datum.KindText && a[0].Text() == "pg_global" || a[0].Kind() == datum.KindInt && oidOf(a[0]) == globalOID; global && !s.mayWatch(nil) {
+		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for tablespace pg_global")
+	}
+	return s.bytesOf(s.allTables())
+}
+
+// currentLogfile is pg_current_logfile. The log goes to stderr, so there is no file.
+func currentLogfile(s *Source, _ []datum.Datum) (datum.Datum, error) {
+	if s.Actor != nil && !s.Actor.Superuser {
+		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_current_logfile")
 	}
 	return datum.Null, nil
 }

@@ -40,6 +40,23 @@ func (s *Source) rightsOn(c *class) privilege.Set {
 	return s.Actor.Rights(s.entryOf(c))
 }
 
+// hasAny reports whether the session's role owns a class, or has one of some rights on it or on a column of it.
+// catalog.NoColumn stands for any column.
+func (s *Source) hasAny(c *class, rights privilege.Set, column int) bool {
+	if s.rightsOn(c)&rights != 0 || s.owns(c) {
+		return true
+	}
+	if c.table == nil {
+		return false
+	}
+	for i, grants := range s.entryOf(c).Columns {
+		if (i == column || column == catalog.NoColumn && i >= 0 && !c.table.Columns[i].Dropped) && grants.Of(s.Actor.Has)&rights != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // entryOf is the entry of a table, or of a sequence.
 func (s *Source) entryOf(c *class) *catalog.Entry {
 	if c.definition != nil {
@@ -53,7 +70,7 @@ func (r *rows) known(kinds ...byte) (list []*class) {
 	own := r.temporary()
 	for _, c := range r.classesOf("") {
 		for _, k := range kinds {
-			if c.kind == k && (r.rightsOn(c) != 0 || len(r.entryOf(c).Columns) > 0) && (c.schema == own || !r.TemporarySchema(c.schema)) {
+			if c.kind == k && r.hasAny(c, ^privilege.Set(0), catalog.NoColumn) && (c.schema == own || !r.TemporarySchema(c.schema)) {
 				list = append(list, c)
 			}
 		}
@@ -82,7 +99,7 @@ func infoTables(r *rows) {
 func infoColumns(r *rows) {
 	for _, c := range r.known(tableKind, viewKind) {
 		for _, a := range r.columnsOf(c) {
-			if a.dropped {
+			if a.dropped || !r.hasAny(c, catalog.OfColumns, a.number-1) {
 				continue
 			}
 			r.ofClass("table", c)
@@ -227,6 +244,9 @@ func (r *rows) constraints() (list []infoConstraint) {
 // infoTableConstraints is information_schema.table_constraints.
 func infoTableConstraints(r *rows) {
 	for _, con := range r.constraints() {
+		if !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
+			continue
+		}
 		r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
 		r.ofClass("table", con.table)
 		r.set("constraint_type", text(con.kind))
@@ -249,6 +269,9 @@ func infoKeyColumnUsage(r *rows) {
 			continue
 		}
 		for i, k := range con.columns {
+			if !r.hasAny(con.table, catalog.OfColumns, k) {
+				continue
+			}
 			r.inSchema("constraint", r.SchemaName(con.table.schema), con.name)
 			r.ofClass("table", con.table)
 			r.set("column_name", text(con.table.table.Columns[k].Name))
@@ -319,7 +342,7 @@ func (s *Source) referred(k *catalog.ForeignKey) (name string, columns []int) {
 // infoReferentialConstraints is information_schema.referential_constraints.
 func infoReferentialConstraints(r *rows) {
 	for _, con := range r.constraints() {
-		if con.key == nil || !r.owns(con.table) {
+		if con.key == nil || !r.hasAny(con.table, ^privilege.Select, catalog.NoColumn) {
 			continue
 		}
 		name, _ := r.referred(con.key)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
+	"github.com/ssmr/ssmr/internal/privilege"
 )
 
 // NameOf is how regclass and its like are written (datum.Names).
@@ -128,6 +129,14 @@ func typeNames(types []uint32, between string) string {
 
 // OIDOf is the number of what a text names (datum.Names).
 func (s *Source) OIDOf(t datum.Type, name string) (uint32, error) {
+	if err := s.CheckUsage(name); err != nil {
+		return 0, err
+	}
+	return s.UncheckedOIDOf(t, name)
+}
+
+// UncheckedOIDOf is OIDOf without the check of the privileges on the name's schema.
+func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 	if t.Is(datum.RegType) {
 		return s.typeNamed(name)
 	}
@@ -225,6 +234,22 @@ func SplitName(name string) (parts []string, err error) {
 	}
 }
 
+// CheckUsage fails if a text like 'schema.name' is qualified with a schema on which the session's role lacks USAGE.
+// It leaves malformed names and missing schemas to the lookup that follows.
+func (s *Source) CheckUsage(name string) error {
+	bare, _, _ := strings.Cut(name, "(")
+	parts, err := SplitName(bare)
+	if err != nil || len(parts) < 2 || s.Actor == nil {
+		return nil
+	}
+	if schema := s.Schema(parts[len(parts)-2]); schema != nil && schema.ID != s.temporary() {
+		if denied := s.Actor.Refuse(&catalog.Need{OID: schema.ID, Class: catalog.SchemaClass, Rights: privilege.Usage}); denied != nil {
+			return denied
+		}
+	}
+	return nil
+}
+
 // find finds the class that a name means; nil if there is none.
 func (s *Source) find(parts []string) *class {
 	name := parts[len(parts)-1]
@@ -268,8 +293,7 @@ func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(id != s.temporary() && s.TemporarySchema(id)), nil
 }
 
-// OfSystem reports whether a text names a relation of the system, and whether that has passwords: the others
-// may be read by everybody.
+// OfSystem reports whether a text names a relation of the system, and whether only superusers may read it.
 func (s *Source) OfSystem(name string) (of, secret bool) {
 	parts, err := SplitName(name)
 	if err != nil {

@@ -75,7 +75,19 @@ func (k *known) add(r *relation) {
 
 // secretRelations are the relations that only superusers may read, with their kinds. The binder enforces this, because
 // within a view the privileges are those of the view's owner.
-var secretRelations = map[string]string{"pg_catalog.pg_authid": "table", "pg_catalog.pg_shadow": "view", "pg_catalog.pg_hba_file_rules": "view"}
+var secretRelations = map[string]string{
+	"pg_catalog.pg_authid":                    "table",
+	"pg_catalog.pg_config":                    "view",
+	"pg_catalog.pg_file_settings":             "view",
+	"pg_catalog.pg_hba_file_rules":            "view",
+	"pg_catalog.pg_largeobject":               "table",
+	"pg_catalog.pg_replication_origin_status": "view",
+	"pg_catalog.pg_shadow":                    "view",
+	"pg_catalog.pg_shmem_allocations":         "view",
+	"pg_catalog.pg_statistic":                 "table",
+	"pg_catalog.pg_statistic_ext_data":        "table",
+	"pg_catalog.pg_user_mapping":              "table",
+}
 
 func newRelation(head, columns []string, compute func(*rows)) *relation {
 	r := &relation{kind: head[2][0], index: make(map[string]int), rows: compute}

@@ -55,8 +55,8 @@ func roleDependencies(e *catalog.Entry, t *catalog.Table) (list []dependency) {
 	if t == nil {
 		return list
 	}
-	for i := range t.Columns {
-		if !t.Columns[i].Dropped {
+	for _, i := range slices.Sorted(maps.Keys(e.Columns)) {
+		if t.PrivilegeColumnName(i) != "" {
 			add(class, oid, i+1, "a", rolesIn(e.Columns[i], e.Owner)...)
 		}
 	}

@@ -8,8 +8,7 @@ import (
 // pgStats is the view pg_stats: what this node knows of the values in columns that the session may read.
 func pgStats(r *rows) {
 	for _, c := range r.classesOf("") {
-		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.mayRead(c) ||
-			r.Actor != nil && r.Actor.Secured(c.table) {
+		if c.table == nil || c.kind != tableKind && c.kind != matviewKind || r.Statistics == nil || !r.Actor.MayRead(c.table) {
 			continue
 		}
 		known := r.Statistics(c.table)
@@ -18,7 +17,7 @@ func pgStats(r *rows) {
 		}
 		for i := range c.table.Columns {
 			column := &c.table.Columns[i]
-			if column.Dropped || known.Columns[i].Unknown || c.table.HiddenKey() && i == c.table.PrimaryKey[0] {
+			if column.Dropped || known.Columns[i].Unknown || c.table.HiddenKey() && i == c.table.PrimaryKey[0] || !r.Actor.MayRead(c.table, i) {
 				continue
 			}
 			r.set("schemaname", text(r.SchemaName(c.schema)))

@@ -51,6 +51,11 @@ type Facts struct {
 	Moves []FactMove
 }
 
+// OmitLocations removes the keys of objects and everything that tells where they are.
+func (f *Facts) OmitLocations() {
+	f.Objects, f.Keys, f.Partitions, f.Index = nil, 0, nil, nil
+}
+
 // MaxFactObjects bounds Facts.Objects.
 const MaxFactObjects = 16
 

@@ -370,3 +370,12 @@ func (s *Setting) Show(value string) string {
 	}
 	return value
 }
+
+// ForSuperusers reports whether only a superuser may set the parameter, as in PostgreSQL.
+func (s *Setting) ForSuperusers() bool {
+	switch s.Key {
+	case ReplicationRole, "commit_delay", "deadlock_timeout", "lc_messages", "temp_file_limit":
+		return true
+	}
+	return strings.HasPrefix(s.Key, "log_") || strings.HasPrefix(s.Key, "track_")
+}

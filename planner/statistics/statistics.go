@@ -20,11 +20,22 @@ type Table struct {
 	Bytes int64 `json:"bytes"`
 }
 
+// WithoutValues returns a copy that has the counts of t, but no values from the table's rows.
+func (t *Table) WithoutValues() *Table {
+	out := &Table{ID: t.ID, Schema: t.Schema, Count: t.Count, Columns: slices.Clone(t.Columns)}
+	for i := range out.Columns {
+		c := &out.Columns[i]
+		c.Unknown, c.Common, c.Bounds = true, nil, nil
+	}
+	return out
+}
+
 // Column is what is known of a column.
 type Column struct {
 	Name string `json:"name"`
 	Type uint32 `json:"type"` // its oid
-	// Unknown says that the sample is older than the column: Distinct is a guess, and Table.Rows have NULL for it.
+	// Unknown says that no values of the column are available: they are withheld (Table.WithoutValues), or the sample
+	// is older than the column. In the second case Distinct is a guess, and Table.Rows have NULL for it.
 	Unknown bool `json:"unknown"`
 
 	Nulls    float64 `json:"nulls"`    // their share of the rows

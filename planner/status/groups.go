@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum.Datum, error) {
+func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *catalog.Actor) ([][]datum.Datum, error) {
 	list, err := in.Groups(ctx)
 	if err != nil {
 		return nil, err
@@ -25,6 +25,9 @@ func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 			text(g.Placement.Group.Name), text(strings.Join(GroupKey(g, s.ID), ", ")), integer(s.Placed.To), datum.TimestampTZOf(s.Placed.At),
 			datum.Null, datum.Null, datum.NewFloat(s.CommandsPerSecond), datum.NewBool(s.Placed.Pinned), textOrNull(s.Placed.Reason),
 			text(snap.SchemaName(g.Schema)),
+		}
+		if !actor.MayReadPlacement(g) {
+			row[1], row[8] = datum.Null, datum.Null // key and reason
 		}
 		if s.Size != nil {
 			row[4], row[5] = datum.NewInt(s.Size.Objects), datum.NewInt(s.Size.Bytes)

@@ -18,8 +18,8 @@ import (
 )
 
 // Rows makes the rows of a table in schema ssmr. snap is the catalog as the session's database has it: tables of others
-// are not shown. sessions are those of all nodes.
-func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
+// are not shown. sessions are those of all nodes. Keys and other values of rows are NULL unless actor may read them.
+func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, actor *catalog.Actor, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	switch t.Kind {
 	case plan.NodesTable:
 		return nodeRows(ctx, in)
@@ -30,15 +30,15 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 	case plan.MovesTable:
 		return moveRows(ctx, in, snap)
 	case plan.PoliciesTable:
-		return policyRows(ctx, in, snap)
+		return policyRows(ctx, in, snap, actor)
 	case plan.ReplicasTable:
 		return replicaRows(ctx, in)
 	case plan.TransactionsTable:
 		return transactionRows(ctx, in)
 	case plan.LocksTable:
-		return lockRows(ctx, in, snap)
+		return lockRows(ctx, in, snap, actor)
 	case plan.GroupsTable:
-		return groupRows(ctx, in, snap)
+		return groupRows(ctx, in, snap, actor)
 	case plan.JobsTable:
 		return jobRows(ctx, in, snap, sessions)
 	case plan.CountersTable:
@@ -213,7 +213,7 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	return out, nil
 }
 
-func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum.Datum, error) {
+func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *catalog.Actor) ([][]datum.Datum, error) {
 	policies, err := in.Policies(ctx)
 	if err != nil {
 		return nil, err
@@ -224,6 +224,9 @@ func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]dat
 	}
 	out := make([][]datum.Datum, len(policies))
 	for i, p := range policies {
+		if p.Error != "" && actor != nil && !actor.Superuser && !actor.Has(catalog.Admin) && !actor.Has(catalog.Monitor) {
+			p.Error = "<insufficient privilege>" // a policy's error can quote a row of any table that it places
+		}
 		out[i] = []datum.Datum{
 			textOrNull(p.Node), text(p.Name), text(p.Kind), datum.NewBool(p.Static), integer(uses[p.Name]),
 			textOrNull(p.Program), textOrNull(p.Version), textOrNull(p.SHA256), text(p.State), textOrNull(p.Error),
@@ -273,7 +276,7 @@ func transactionRows(ctx context.Context, in Source) ([][]datum.Datum, error) {
 	return out, nil
 }
 
-func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum.Datum, error) {
+func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *catalog.Actor) ([][]datum.Datum, error) {
 	list, err := in.Locks(ctx)
 	if err != nil {
 		return nil, err
@@ -282,7 +285,10 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 	for i, l := range list {
 		name, key, schema := datum.Null, datum.Null, datum.Null
 		if t := snap.Tables[l.Table]; shown(snap, t) {
-			name, key, schema = text(t.Name), textOrNull(spanText(t, l.Span)), text(snap.SchemaName(t.Schema))
+			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
+			if actor.MayRead(t, t.PrimaryKey...) {
+				key = textOrNull(spanText(t, l.Span))
+			}
 		}
 		transaction := datum.Null
 		if !l.Transaction.IsZero() {

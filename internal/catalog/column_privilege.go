@@ -1,0 +1,56 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/privilege"
+)
+
+// Column privileges (Need.Columns, Entry.Columns) identify a column by PostgreSQL's attribute number minus one. For a
+// table's own columns that is the index in Table.Columns. System columns have negative indexes.
+const (
+	// NoColumn is the index of no column.
+	NoColumn = -1
+	// WholeTable is a column on which nothing can be granted. A Need that lists it requires the privilege on the table.
+	WholeTable = -1 << 15
+)
+
+// grantableSystemColumns are PostgreSQL's system columns, by attribute number from -1 downwards.
+var grantableSystemColumns = []string{"ctid", "xmin", "cmin", "xmax", "cmax", "tableoid"}
+
+// PrivilegeColumn returns the index under which the privileges on the named column are kept, or NoColumn if the table
+// has no such column.
+func (t *Table) PrivilegeColumn(name string) int {
+	if i := slices.Index(grantableSystemColumns, name); i >= 0 && !t.IsView() {
+		return NoColumn - 1 - i
+	}
+	return slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == name && !c.Dropped })
+}
+
+// PrivilegeColumnName is the inverse of PrivilegeColumn. It returns "" if the table has no such column.
+func (t *Table) PrivilegeColumnName(index int) string {
+	switch system := NoColumn - 1 - index; {
+	case index >= 0 && index < len(t.Columns) && !t.Columns[index].Dropped:
+		return t.Columns[index].Name
+	case system >= 0 && system < len(grantableSystemColumns) && !t.IsView():
+		return grantableSystemColumns[system]
+	}
+	return ""
+}
+
+// MayRead reports whether the actor may read the given columns in every row of t: it has the SELECT privilege on them,
+// and row security does not apply to it. Errors, plans and system views show stored values only if this holds. A nil
+// actor may read everything.
+func (a *Actor) MayRead(t *Table, columns ...int) bool {
+	return a == nil || !a.Secured(t) && a.Refuse(&Need{OID: t.OID, Class: TableClass, Rights: privilege.Select, Columns: columns}) == nil
+}
+
+// MayReadPlacement reports whether the actor may learn where arbitrary rows of t are placed, and why. A placement policy
+// can derive both from any column of any table that shares t's placement groups.
+func (a *Actor) MayReadPlacement(t *Table) bool {
+	if a == nil || a.Superuser {
+		return true
+	}
+	return a.MayRead(t, WholeTable) && (!t.Grouped() ||
+		!slices.ContainsFunc(Members(a.in.Tables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
+}

@@ -1,0 +1,46 @@
+package bind
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/statistics"
+)
+
+// statistics returns the statistics that the optimizer may use for t, or nil if there are none.
+//
+// The optimizer evaluates the statement's conditions on sampled values, and EXPLAIN shows the resulting estimates. If
+// rows of t are hidden from the statement, a client could use that to search for their values, so the values are withheld.
+func (b *Binder) statistics(t *catalog.Table) *statistics.Table {
+	if b.Config.Statistics == nil {
+		return nil
+	}
+	s := b.Config.Statistics(t)
+	if s != nil && (b.rowsHidden[t.OID] || b.belowBarrier(t)) {
+		return s.WithoutValues()
+	}
+	return s
+}
+
+// belowBarrier reports whether a security_barrier view of the statement reads t, directly or through other views.
+func (b *Binder) belowBarrier(t *catalog.Table) bool {
+	var seen map[object.OID]bool
+	var reads func(view *catalog.Table) bool
+	reads = func(view *catalog.Table) bool {
+		if view == nil || !view.IsView() || seen[view.OID] {
+			return false
+		}
+		if seen == nil {
+			seen = make(map[object.OID]bool)
+		}
+		seen[view.OID] = true
+		for _, n := range view.View.Names[1:] {
+			if n.Table == t.OID || reads(b.Config.Catalog.TableByOID(n.Table)) {
+				return true
+			}
+		}
+		return false
+	}
+	return slices.ContainsFunc(b.tables, func(v *catalog.Table) bool { return v.IsView() && v.View.Barrier && reads(v) })
+}
