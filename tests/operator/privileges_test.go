@@ -120,6 +120,13 @@ func TestKeysAreData(t *testing.T) {
 	s.hides("SECRET", "clerk", "55000", "INSERT INTO pair (b) SELECT generate_series(1, 100)")
 	s.run("postgres", "ALTER PARTITION 2 SET (accepting = true)")
 
+	t.Log("complaints about placement policies")
+	s.run("postgres", "CREATE TABLE fallen (id serial PRIMARY KEY, region text DEFAULT 'x') WITH (placement = 'list', 'list.column' = 'region', 'list.map' = 'x:3', 'list.default' = 1)",
+		"GRANT INSERT ON fallen TO clerk", "GRANT USAGE ON fallen_id_seq TO clerk", "ALTER PARTITION 3 SET (accepting = false)")
+	s.hides("chose partition 3", "clerk", "", "INSERT INTO fallen DEFAULT VALUES")
+	s.hides("chose partition 3", "clerk", "", "SELECT error FROM ssmr.policies")
+	s.run("postgres", "ALTER PARTITION 3 SET (accepting = true)")
+
 	t.Log("placement groups")
 	const byRegion = " WITH (placement = 'list', 'list.column' = 'region', 'list.map' = 'SECRET:3', 'list.default' = 1, 'placement.group' = 'room', 'placement.group_name' = 'rooms')"
 	s.run("postgres", "CREATE TABLE private (room text, region text, PRIMARY KEY (room))"+byRegion, "CREATE TABLE shared (room text, region text, PRIMARY KEY (room))"+byRegion,
