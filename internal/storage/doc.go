@@ -30,6 +30,11 @@
 // deferred functions run) or never come back. The owner of the process stops it and
 // starts it again; nothing that Commit(Sync) has confirmed is lost by that.
 //
+// Damage: Open checks the manifest and the write-ahead logs, and every read checks the
+// checksums of table blocks. Damage is reported by an error that matches ErrCorrupt, and
+// is a *DamageError if the file is known. Damage that is found after Open fails the store.
+// Salvage copies the keys of a damaged store that can still be read.
+//
 // Disk: a store that is opened ForLog keeps, beside what it holds, files for the log to
 // come: one of zeros of up to MemTableBytes, and up to MemTables+1 that were used before.
 //

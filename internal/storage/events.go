@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -35,13 +37,20 @@ func (s *Store) eventListener() pebble.EventListener {
 	events := s.opts.Events
 	return pebble.EventListener{
 		BackgroundError: func(err error) {
+			if pebble.IsCorruptionError(err) {
+				s.fail(classify(err))
+				time.Sleep(time.Second) // Pebble retries without a pause until the process ends
+				return
+			}
 			s.opts.Logger.Warn("flush or compaction failed and is tried again", "dir", s.dir, "error", err)
 			if events.BackgroundError != nil {
 				events.BackgroundError(err)
 			}
 		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			s.fail(fmt.Errorf("%w: %s", ErrCorrupt, info.String()))
+			damage := &DamageError{info.Path, -1, info.Details.Error()}
+			errors.As(info.Details, &damage) // prefer the error that has the offset
+			s.fail(damage)
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			s.stalled.Store(true)

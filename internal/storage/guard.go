@@ -13,12 +13,14 @@ import (
 // when it changes to the next log file, and then brings the process down in the
 // middle of its locks. The guard tells at once, and does not let go of a goroutine
 // that is about to do that.
+//
+// It also records sync points, and checks the blocks that are read from table files.
 type guardFS struct {
 	vfs.FS
 	s *Store
 }
 
-func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
+func isLog(name string) bool { return strings.HasSuffix(name, walSuffix) }
 
 // check takes note of an error with a log file.
 func (g *guardFS) check(what, name string, err error) error {
@@ -64,15 +66,29 @@ func (g *guardFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 
 // ReuseForWrite takes an old file for a new one.
 func (g *guardFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	g.s.points.remove(g.PathBase(oldname))
 	f, err := g.FS.ReuseForWrite(oldname, newname, category)
 	return g.wrap("create", newname, f, err)
 }
 
 func (g *guardFS) wrap(what, name string, f vfs.File, err error) (vfs.File, error) {
-	if err = g.check(what, name, err); err != nil || !isLog(name) {
+	base := g.PathBase(name)
+	number, isWAL := walNumber(base)
+	if err = g.check(what, name, err); err != nil || !isWAL && !strings.HasPrefix(base, manifestPrefix) {
 		return f, err
 	}
-	return &guardFile{File: f, g: g, name: name}, nil
+	return &guardFile{File: f, g: g, name: name, base: base, walNumber: uint32(number)}, nil
+}
+
+// Remove removes a file.
+func (g *guardFS) Remove(name string) error {
+	g.s.points.remove(g.PathBase(name))
+	return g.FS.Remove(name)
+}
+
+// Open opens a file for reading.
+func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	return openChecked(g.FS, name, opts...)
 }
 
 // OpenDir opens a directory: that of the log is synced for each new file.
@@ -103,26 +119,47 @@ func (d *guardDir) Sync() error {
 // Unwrap returns the file system underneath.
 func (g *guardFS) Unwrap() vfs.FS { return g.FS }
 
+// guardFile is a write-ahead log or a manifest. Pebble does not write and sync it concurrently.
 type guardFile struct {
 	vfs.File
-	g    *guardFS
-	name string
+	g          *guardFS
+	name, base string // with and without the directory
+	walNumber  uint32 // zero for a manifest
+
+	written   int64
+	syncPoint int64 // the sync point that the next fsync establishes
 }
 
 // Write writes.
 func (f *guardFile) Write(p []byte) (int, error) {
+	syncPoint, moves := len(p), true
+	if f.walNumber != 0 {
+		syncPoint, moves = lastRecordStart(p, f.walNumber) // before the call, which may modify p
+	}
 	n, err := f.File.Write(p)
+	if moves && err == nil {
+		f.syncPoint = f.written + int64(syncPoint)
+	}
+	f.written += int64(n)
 	return n, f.g.check("write", f.name, err)
 }
 
+// synced handles the result of an fsync.
+func (f *guardFile) synced(err error) error {
+	if err == nil {
+		f.g.s.points.set(f.base, f.syncPoint)
+	}
+	return f.g.check("sync", f.name, err)
+}
+
 // Sync syncs.
-func (f *guardFile) Sync() error { return f.g.check("sync", f.name, f.File.Sync()) }
+func (f *guardFile) Sync() error { return f.synced(f.File.Sync()) }
 
 // SyncData syncs, when the goroutines that are ready have run. A thread that waits for the disk keeps its processor of
 // the Go runtime for milliseconds, and those that are queued there wait, too, as long as the other processors have work.
 func (f *guardFile) SyncData() error {
 	runtime.Gosched()
-	return f.g.check("sync", f.name, f.File.SyncData())
+	return f.synced(f.File.SyncData())
 }
 
 // SyncTo syncs a part.

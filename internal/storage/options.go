@@ -31,6 +31,8 @@ type Options struct {
 	Compactions int
 	// ForLog tunes the store for logs: written and truncated, hardly ever read.
 	ForLog bool
+	// MustExist makes Open report a missing store as damage instead of creating it.
+	MustExist bool
 	// Logger gets what changes the state of the store. Default: discarded.
 	Logger *slog.Logger
 	// Events are told what happens.

@@ -109,6 +109,49 @@ func (s *Store) Space(group object.GroupID) (*Space, error) {
 	return sp, nil
 }
 
+// keyNodeRecord is the key of a record that belongs to the node and not to a group.
+func keyNodeRecord(name string) []byte { return append([]byte{0xff, 0xff, 0xff, 0xff, 'n'}, name...) }
+
+// NodeRecord reads a value that belongs to the node and not to a group.
+func (s *Store) NodeRecord(name string) (value []byte, found bool, err error) {
+	return s.get(nil, keyNodeRecord(name))
+}
+
+// SetNodeRecord durably writes a value for NodeRecord. The write is never the final record of the write-ahead log,
+// so it is not discarded as a torn write.
+func (s *Store) SetNodeRecord(name string, value []byte) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.leave()
+	b := s.db.NewBatch()
+	defer b.Close()
+	if err := b.Set(keyNodeRecord(name), value, nil); err != nil {
+		return err
+	}
+	if err := s.write(b, NoSync); err != nil {
+		return err
+	}
+	return s.syncLog()
+}
+
+// Groups lists, in ascending order, the groups for which the store has keys on disk.
+func (s *Store) Groups() ([]object.GroupID, error) {
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	defer s.leave()
+	it, err := s.db.NewIter(&pebble.IterOptions{UpperBound: makePrefix(firstReserved, 0)[:]})
+	if err != nil {
+		return nil, classify(err)
+	}
+	var groups []object.GroupID
+	for ok := it.First(); ok; ok = it.SeekGE(makePrefix(groups[len(groups)-1]+1, 0)[:]) {
+		groups = append(groups, object.GroupID(binary.BigEndian.Uint32(it.Key())))
+	}
+	return groups, classify(it.Close())
+}
+
 // Group returns the group that the space belongs to.
 func (sp *Space) Group() object.GroupID { return sp.group }
 

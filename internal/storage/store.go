@@ -65,6 +65,7 @@ type Store struct {
 	stalled atomic.Bool
 	spare   *spare // nil: none is made
 	syncs   syncQueue
+	points  *syncPoints
 	ranges  atomic.Int64 // that were deleted; see deletedRange
 }
 
@@ -89,8 +90,11 @@ func Open(dir string, opts Options) (*Store, error) {
 		}
 		return nil, fmt.Errorf("%w: %s (%v)", ErrLocked, dir, err)
 	}
-	if s.db, err = s.openPebble(); err != nil {
+	if err := s.openFiles(); err != nil {
 		_ = s.lock.Close()
+		if errors.As(err, new(*DamageError)) {
+			return nil, err
+		}
 		return nil, fmt.Errorf("storage: open %s: %w", dir, classify(err))
 	}
 	s.opened.Store(true)
@@ -102,6 +106,25 @@ func Open(dir string, opts Options) (*Store, error) {
 		s.spare.begin(int64(s.db.Metrics().MemTable.Size), func() { _ = s.Flush(context.Background()) }) // it fails if the store does, or is closed
 	}
 	return s, nil
+}
+
+// openFiles checks the files for damage, and opens the database if there is none. The check comes first because
+// Pebble deletes the files that a damaged manifest does not mention.
+func (s *Store) openFiles() error {
+	checked, err := inspect(s.opts.FS, s.dir, s.opts)
+	if err != nil {
+		return err
+	}
+	if err := s.removeLeftovers(); err != nil {
+		return err
+	}
+	if s.points, err = openSyncPoints(s.opts.FS, s.dir, checked.live); err != nil {
+		return err
+	}
+	if s.db, err = s.openPebble(); err != nil {
+		_ = s.points.close()
+	}
+	return err
 }
 
 // openPebble opens the database; a fatal error inside is returned, not fatal.
@@ -170,10 +193,14 @@ func (s *Store) pebbleOptions() *pebble.Options {
 
 // classify finds out whether an error of Pebble is one of ours.
 func classify(err error) error {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case pebble.IsCorruptionError(err):
+	}
+	var damage *DamageError
+	switch {
+	case errors.As(err, &damage):
+		return damage
+	case pebble.IsCorruptionError(err), strings.Contains(err.Error(), "object size mismatch"): // a truncated table file
 		return fmt.Errorf("%w: %v", ErrCorrupt, err)
 	case errors.Is(err, pebble.ErrClosed):
 		return ErrClosed
@@ -183,12 +210,8 @@ func classify(err error) error {
 	return err
 }
 
-// prepare checks the version of the layout and removes what an interrupted
-// Replace has left.
+// prepare checks the version of the key layout.
 func (s *Store) prepare() error {
-	if err := s.removeLeftovers(); err != nil {
-		return fmt.Errorf("storage: %w", err)
-	}
 	value, found, err := s.get(nil, keyFormat)
 	if err != nil {
 		return err
@@ -202,15 +225,15 @@ func (s *Store) prepare() error {
 	return format.Check("store "+s.dir, int(binary.BigEndian.Uint32(value)))
 }
 
-// removeLeftovers removes table files that a crash has kept from being ingested, and
-// a file that was spare.
+// removeLeftovers removes table files that a crash has kept from being ingested, and the spare file. It also removes
+// Pebble's record of its options, which Pebble writes again, so that damage to that file does no harm.
 func (s *Store) removeLeftovers() error {
 	names, err := s.opts.FS.List(s.dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, tableFilePrefix) || strings.HasPrefix(name, spareFilePrefix) {
+		if strings.HasPrefix(name, tableFilePrefix) || strings.HasPrefix(name, spareFilePrefix) || strings.HasPrefix(name, optionsPrefix) {
 			if err := s.opts.FS.Remove(s.opts.FS.PathJoin(s.dir, name)); err != nil {
 				return err
 			}
@@ -301,7 +324,7 @@ func (s *Store) finish() error {
 	if err := s.writeThrough(); err != nil {
 		return err
 	}
-	err := s.db.Close()
+	err := errors.Join(s.db.Close(), s.points.close())
 	if s.spare != nil {
 		s.spare.close()
 	}

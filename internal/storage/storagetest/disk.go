@@ -8,7 +8,10 @@
 package storagetest
 
 import (
+	"errors"
+	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 
@@ -140,25 +143,32 @@ func (d *Disk) Copy() *Disk {
 // Files lists the files of a folder.
 func (d *Disk) Files(dir string) ([]string, error) { return d.mem.List(dir) }
 
-// Damage flips bits in the middle of a file.
-func (d *Disk) Damage(path string) error {
-	f, err := d.mem.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+// ReadFile returns the content of a file.
+func (d *Disk) ReadFile(path string) ([]byte, error) {
+	f, err := d.mem.Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
-	info, err := f.Stat()
+	return io.ReadAll(f)
+}
+
+// WriteFile replaces the content of a file.
+func (d *Disk) WriteFile(path string, content []byte) error {
+	f, err := d.mem.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	at := info.Size() / 2
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, at); err != nil {
+	_, err = f.Write(slices.Clone(content))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// Damage flips bits in the middle of a file.
+func (d *Disk) Damage(path string) error {
+	content, err := d.ReadFile(path)
+	if err != nil {
 		return err
 	}
-	b[0] ^= 0xff
-	if _, err := f.WriteAt(b, at); err != nil {
-		return err
-	}
-	return f.Sync()
+	content[len(content)/2] ^= 0xff
+	return d.WriteFile(path, content)
 }
