@@ -121,8 +121,12 @@ type Config struct {
 	Limits Limits
 	// Attempts remembers entries that end the process; nil: nobody does.
 	Attempts *Attempts
-	Clock    Clock        // nil: the system's
-	Logger   *slog.Logger // nil: discarded
+	// Admit, if not nil, is called for each Raft message to or from a node. If it returns an error, the message is dropped.
+	Admit func(object.NodeID) error
+	// ReplicaFailed, if not nil, receives the error that stops a replica, such as a *ConflictError. It must not block.
+	ReplicaFailed func(error)
+	Clock         Clock        // nil: the system's
+	Logger        *slog.Logger // nil: discarded
 }
 
 // Timing of elections and leases. Zero values mean the defaults. All nodes of a
@@ -204,6 +208,8 @@ type Replica struct {
 	// not lead, or has had no answer.
 	Contact time.Time
 	Match   uint64
+	// Conflict is set if this replica, as the leader, found that it lacks entries that the member has committed.
+	Conflict *ConflictError
 }
 
 // Status of a replica at one moment.

@@ -24,6 +24,10 @@ const commitBytes = 4 << 20
 
 var keyApplied = []byte("applied") // a key of Space.Meta: index (8), term (8)
 
+// keyReceived is a key of Space.Meta. Its value is the applied index (8 bytes) of the state that was last received from
+// another replica. Only such a state may be ahead of the log.
+var keyReceived = []byte("received")
+
 // applied is what an entry's future gives: the results of its commands.
 type applied struct {
 	results []any
@@ -41,6 +45,7 @@ type applier struct {
 	machines map[object.MachineID]*Machine
 	index    uint64 // of the last entry in the batch, or committed
 	term     uint64
+	terms    []byte // the value of keyTerms
 	commands []Addressed
 	sizes    []int      // of proposals
 	touched  []*Machine // that the entry has commands for
@@ -71,6 +76,9 @@ func readApplied(r interface {
 // open reads what is applied, and loads the state machines that are in use, anew.
 func (a *applier) open() (err error) {
 	if a.index, a.term, err = readApplied(a.space); err != nil {
+		return err
+	}
+	if a.terms, _, err = a.space.Meta(keyTerms); err != nil {
 		return err
 	}
 	for _, m := range a.machines {
@@ -171,7 +179,7 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 
 // applyEntry applies an entry to the batch, and returns the results of its proposals.
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
-	sum := l.Type == raft.LogCommand && len(l.Data) > 0 && l.Data[0] == entryChecksum
+	sum := l.Type == raft.LogCommand && len(l.Data) > 0 && (l.Data[0] == entryChecksum || l.Data[0] == entryBackgroundChecksum)
 	if sum { // before the index moves: who waits for that finds the checksum begun
 		if out, err = a.checksum(l); err != nil {
 			return nil, err
@@ -179,6 +187,9 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 	}
 	if a.batch == nil {
 		a.batch = a.space.NewBatch()
+	}
+	if l.Term != a.term && a.index > 0 {
+		a.endTerm()
 	}
 	a.index, a.term = l.Index, l.Term
 	a.entries++
@@ -288,7 +299,7 @@ func (a *applier) checksum(l *raft.Log) ([]any, error) {
 	if err := a.commit(); err != nil {
 		return nil, err
 	}
-	return []any{a.g.checksums.start(a.space.Part(uint32(id)), l.Index)}, nil
+	return []any{a.g.checksums.start(a.space.Part(uint32(id)), l.Index, l.Data[0] == entryBackgroundChecksum)}, nil
 }
 
 // machine returns a state machine, which is made and opened when it is asked for first:
@@ -326,6 +337,7 @@ func (a *applier) commit() error {
 		return err
 	}
 	a.drop()
+	a.attempt.setApplied(a.index)
 	for _, m := range a.machines {
 		m.committed(a.index)
 	}

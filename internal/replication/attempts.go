@@ -27,9 +27,11 @@ type Attempts struct {
 }
 
 // A slot: the group's number and one (0: free), the entry that is being executed (0: none), the
-// entry that ended the last attempt, and how often it did; 8 bytes each.
+// entry that ended the last attempt, how often it did, the last applied entry, and the bitwise
+// complement of that entry as a check; 8 bytes each.
 const (
-	slotBytes                                        = 32
+	slotBytes                                        = 48
+	slotApplied, slotAppliedCheck                    = 32, 40
 	slotGroup, slotExecuting, slotSuspect, slotTimes = 0, 8, 16, 24
 	attemptsSlots                                    = 2048
 )
@@ -146,6 +148,20 @@ func (s slot) begin(entry uint64) error {
 
 // end notes that the entry has not ended anything.
 func (s slot) end() { s.set(slotExecuting, 0) }
+
+// setApplied notes the last applied entry, so that the next process knows it to be committed.
+func (s slot) setApplied(entry uint64) {
+	s.set(slotApplied, entry)
+	s.set(slotAppliedCheck, ^entry)
+}
+
+// applied returns the entry that setApplied noted, or zero if there is none or the slot is damaged.
+func (s slot) applied() uint64 {
+	if entry := s.get(slotApplied); entry == ^s.get(slotAppliedCheck) {
+		return entry
+	}
+	return 0
+}
 
 // quarantinedError stops a replica before an entry.
 type quarantinedError struct{ entry, times uint64 }

@@ -17,6 +17,14 @@ import (
 // keptChecksums bounds the checksums that a replica remembers.
 const keptChecksums = 64
 
+// A background checksum pauses for backgroundPause after each backgroundStepBytes, which limits it to 8 MiB per second.
+// Each key counts as backgroundKeyBytes more than its size, for the work of finding it.
+const (
+	backgroundStepBytes = 256 << 10
+	backgroundKeyBytes  = 64
+	backgroundPause     = time.Second / 32
+)
+
 // checksums are what a replica has computed lately. A checksum is computed when an
 // entry that asks for it is applied, so that all replicas compute it of the same
 // content: the content is pinned there and then, and hashed beside what follows.
@@ -25,6 +33,8 @@ type checksums struct {
 
 	mu   sync.Mutex // guards what follows
 	list []*checksumJob
+	// cancelBackground cancels the newest background checksum. A replica that replays its log would otherwise run many at once.
+	cancelBackground context.CancelFunc
 }
 
 type checksumJob struct {
@@ -35,9 +45,16 @@ type checksumJob struct {
 }
 
 // start pins the content and begins to hash it.
-func (c *checksums) start(space *storage.Space, index uint64) *checksumJob {
+func (c *checksums) start(space *storage.Space, index uint64, background bool) *checksumJob {
 	job := &checksumJob{index: index, done: make(chan struct{})}
+	ctx := c.g.ctx
 	c.mu.Lock()
+	if background {
+		if c.cancelBackground != nil {
+			c.cancelBackground()
+		}
+		ctx, c.cancelBackground = context.WithCancel(ctx)
+	}
 	c.list = append(c.list, job)
 	if len(c.list) > keptChecksums {
 		c.list = append([]*checksumJob(nil), c.list[1:]...)
@@ -51,7 +68,7 @@ func (c *checksums) start(space *storage.Space, index uint64) *checksumJob {
 	}
 	c.g.running.Go(func() {
 		defer snap.Close()
-		job.sum, job.err = hashSnapshot(c.g.ctx, snap, index)
+		job.sum, job.err = hashSnapshot(ctx, snap, index, background)
 		close(job.done)
 	})
 	return job
@@ -78,8 +95,9 @@ func (j *checksumJob) wait(ctx context.Context) (Checksum, error) {
 }
 
 // hashSnapshot hashes all keys and values in order.
-func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64) (Checksum, error) {
+func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64, background bool) (Checksum, error) {
 	sum := Checksum{Index: index}
+	var pauses uint64
 	it, err := snap.NewIterator(nil, nil)
 	if err != nil {
 		return sum, err
@@ -99,6 +117,13 @@ func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64) (Ch
 		if sum.Keys%4096 == 0 && ctx.Err() != nil {
 			return sum, ErrStopped
 		}
+		for ; background && pauses < (sum.Bytes+sum.Keys*backgroundKeyBytes)/backgroundStepBytes; pauses++ {
+			select {
+			case <-time.After(backgroundPause):
+			case <-ctx.Done():
+				return sum, ErrStopped
+			}
+		}
 	}
 	if err := it.Err(); err != nil {
 		return sum, err
@@ -111,7 +136,17 @@ func hashSnapshot(ctx context.Context, snap *storage.Snapshot, index uint64) (Ch
 // index, and returns this replica's. It is for leaders; its errors are those of
 // Propose.
 func (m *Machine) TakeChecksum(ctx context.Context) (Checksum, error) {
-	result, err := m.propose(ctx, Addressed{To: m.id}, true)
+	return m.takeChecksum(ctx, entryChecksum)
+}
+
+// TakeBackgroundChecksum is like TakeChecksum, but replicas read at most 8 MiB per second. It cancels the group's previous
+// background checksum.
+func (m *Machine) TakeBackgroundChecksum(ctx context.Context) (Checksum, error) {
+	return m.takeChecksum(ctx, entryBackgroundChecksum)
+}
+
+func (m *Machine) takeChecksum(ctx context.Context, kind byte) (Checksum, error) {
+	result, err := m.propose(ctx, Addressed{To: m.id}, kind)
 	if err != nil {
 		return Checksum{}, err
 	}

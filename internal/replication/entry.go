@@ -23,6 +23,8 @@ const (
 	entryCommands   byte = 1
 	entryChecksum   byte = 2 // uvarint machine; every replica computes a checksum of it
 	entryCompressed byte = 3 // an entry of commands, as a block of S2
+	// entryBackgroundChecksum is like entryChecksum, but the checksum is computed at a limited rate.
+	entryBackgroundChecksum byte = 4
 )
 
 // maxEntryCommands bounds what a decoder makes room for.
@@ -94,8 +96,8 @@ func expandEntry(data []byte) ([]byte, error) {
 }
 
 // appendChecksumEntry makes the data of an entry that asks for a checksum.
-func appendChecksumEntry(dst []byte, of object.MachineID) []byte {
-	return binary.AppendUvarint(append(dst, entryChecksum), uint64(of))
+func appendChecksumEntry(dst []byte, kind byte, of object.MachineID) []byte {
+	return binary.AppendUvarint(append(dst, kind), uint64(of))
 }
 
 // decodeCommands appends the commands of an entry to dst, and for each proposal to sizes

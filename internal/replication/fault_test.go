@@ -121,23 +121,8 @@ func TestPartsOfDisksDoNotFit(t *testing.T) {
 	for name, disks := range map[string][2]*storagetest.Disk{
 		"state lost": {fresh, r.disk}, "log lost": {r.disk, fresh},
 	} {
-		state, err := storage.Open("state", storage.Options{FS: disks[0].FS()})
-		if err != nil {
-			t.Fatal(err)
-		}
-		log, err := storage.Open("log", storage.Options{FS: disks[1].FS(), ForLog: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		h, err := NewHost(Config{Network: c.net.node("a"), State: state, Log: log})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := start(h, GroupConfig{ID: 7, Peers: c.peers}, new(counters), nil); !errors.Is(err, storage.ErrCorrupt) {
+		if err := startOn(t, c, disks[0], disks[1]); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("%s: got %v, want ErrCorrupt", name, err)
-		}
-		if err := errors.Join(h.Close(), state.Close(), log.Close()); err != nil {
-			t.Error(err)
 		}
 	}
 }

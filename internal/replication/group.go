@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -51,6 +52,9 @@ type Group struct {
 	queue     *queue
 	prod      prod
 	checksums checksums
+	histories historyChecks
+	// committedAtStart is the newest entry that the previous process had applied. The state may lack it after a crash.
+	committedAtStart entryID
 
 	role    atomic.Pointer[Role]
 	roles   roleWatch
@@ -128,6 +132,10 @@ func (h *Host) newGroup(cfg GroupConfig) (*Group, error) {
 	if err := g.checkContinuity(); err != nil {
 		return nil, err
 	}
+	if g.committedAtStart, _, err = g.logs.entryID(g.applier.attempt.applied()); err != nil {
+		return nil, err
+	}
+	g.applier.attempt.setApplied(g.committedAtStart.index) // the log may have lost the entry, and will reuse its index
 	return g, g.snapshots.advance(g.applier.index, g.applier.term)
 }
 
@@ -137,13 +145,17 @@ func (g *Group) checkContinuity() error {
 	first, last, _ := g.logs.extent()
 	snapshot, needed := g.snapshots.indexes()
 	state := g.applier.index
+	received, _, err := g.space.Meta(keyReceived)
 	switch {
+	case err != nil:
+		return err
 	case state < needed:
 		return fmt.Errorf("%w: state is of index %d, but its log begins behind %d", storage.ErrCorrupt, state, snapshot)
 	case first > max(state, snapshot)+1 && first > 1:
 		return fmt.Errorf("%w: state is of index %d, but its log begins at %d", storage.ErrCorrupt, state, first)
-	case last == 0 && snapshot == 0 && state > 0:
-		return fmt.Errorf("%w: state is of index %d, but its log is missing", storage.ErrCorrupt, state)
+	case state > max(last, snapshot) && !bytes.Equal(received, appendU64(nil, state)):
+		// An entry is applied only after it is durable in the log, so the log has lost entries.
+		return fmt.Errorf("%w: state is of index %d, but its log ends at %d", storage.ErrCorrupt, state, max(last, snapshot))
 	}
 	return nil
 }
@@ -165,6 +177,7 @@ func (g *Group) start(cfg GroupConfig) (err error) {
 	g.transport = &transport{
 		group: g.id, self: h.member, network: h.cfg.Network, clock: h.cfg.Clock, timing: h.cfg.Timing,
 		lease: g.lease, gate: &g.gate, log: g.logs, logger: g.log, fresh: new(freshness), room: g.awaitRoom,
+		admit: h.cfg.Admit, checkHistory: g.checkHistory,
 		promises: newPromises(h.cfg.Clock, h.cfg.Timing.Heartbeat, !exists, g.lease),
 		pace:     newPace(h.cfg.Clock, g.id),
 		notices:  newNotices(h.cfg.Clock, h.cfg.Timing.Heartbeat/4),
@@ -232,12 +245,17 @@ func foundation(peers []object.NodeID, self object.NodeID) (raft.Configuration, 
 	member := false
 	for _, p := range peers {
 		member = member || p == self
-		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p), Address: raft.ServerAddress(p)})
+		c.Servers = append(c.Servers, voter(p))
 	}
 	if !member {
 		return c, fmt.Errorf("node %s is not among the peers of the new group", self)
 	}
 	return c, nil
+}
+
+// voter is the configuration entry of a founding member.
+func voter(node object.NodeID) raft.Server {
+	return raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(node), Address: raft.ServerAddress(node)}
 }
 
 // storedVoters returns the number of voters that the newest configuration on disk
@@ -280,6 +298,7 @@ func (g *Group) fail(err error) {
 	g.log.Error("replica stops", "error", err)
 	g.cancel()
 	g.die()
+	g.host.cfg.ReplicaFailed(err)
 	go func() { _ = g.stop() }()
 }
 

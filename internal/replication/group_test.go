@@ -327,7 +327,7 @@ func TestEntriesAreBoundedByCost(t *testing.T) {
 func TestQueue(t *testing.T) {
 	q := newQueue(Limits{BatchBytes: 10, BatchCommands: 3, BatchCost: 10, QueueBytes: 100, QueueCommands: 5})
 	add := func(size int, checksum bool) *proposal {
-		p := &proposal{bytes: size, checksum: checksum, done: make(chan outcome, 1)}
+		p := &proposal{bytes: size, checksum: flag(checksum, entryChecksum), done: make(chan outcome, 1)}
 		next, err := q.add(p)
 		if err != nil {
 			t.Fatal(err)

@@ -60,6 +60,12 @@ func NewHost(cfg Config) (*Host, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Admit == nil {
+		cfg.Admit = func(object.NodeID) error { return nil }
+	}
+	if cfg.ReplicaFailed == nil {
+		cfg.ReplicaFailed = func(error) {}
+	}
 	cfg.Timing = cfg.Timing.withDefaults()
 	cfg.Limits = cfg.Limits.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -129,15 +135,25 @@ func (c Config) validate() error {
 
 // register takes the messages between replicas from the network.
 func (h *Host) register() {
-	handle := func(method uint16, f func(t *transport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
+	handleInGroup := func(method uint16, f func(g *Group, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
 		h.cfg.Network.HandleVital(method, func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error) {
 			id, sender, b, err := addresseeOf(from, h.member, req)
 			if err != nil {
 				return nil, err
 			}
-			return h.with(id, func(g *Group) ([]byte, error) { return f(g.transport, ctx, sender, b) })
+			if err := h.cfg.Admit(from); err != nil {
+				return nil, err
+			}
+			return h.with(id, func(g *Group) ([]byte, error) { return f(g, ctx, sender, b) })
 		})
 	}
+	handle := func(method uint16, f func(t *transport, ctx context.Context, from MemberID, b []byte) ([]byte, error)) {
+		handleInGroup(method, func(g *Group, ctx context.Context, from MemberID, b []byte) ([]byte, error) {
+			return f(g.transport, ctx, from, b)
+		})
+	}
+	handleInGroup(methodCommitted, (*Group).handleCommitted)
+	handleInGroup(methodConflict, (*Group).handleConflict)
 	handle(methodAppend, (*transport).handleAppend)
 	handle(methodVote, (*transport).handleVote)
 	handle(methodPreVote, (*transport).handlePreVote)

@@ -302,7 +302,7 @@ func FuzzDecoders(f *testing.F) {
 	b, _ := encodeAppend(1, req, 100)
 	f.Add(b[4:])
 	f.Add(appendProposal(appendCommandsHeader(nil, 1), []Addressed{{3, []byte("c")}, {4, nil}}))
-	f.Add(appendChecksumEntry(nil, 300))
+	f.Add(appendChecksumEntry(nil, entryChecksum, 300))
 	f.Add(encodeEntry([]*proposal{{commands: []Addressed{{3, make([]byte, leastCompressed)}}}}))
 	f.Add(encodeVote(1, 2, 3, 4, true)[4:])
 	f.Add(encodeInstall(1, &raft.InstallSnapshotRequest{}, token{}.encode())[4:])

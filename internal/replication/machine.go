@@ -72,7 +72,7 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 // not be. Proposal.Result is the second half. cost is about what processor time the command takes
 // when it is executed; 0: next to none. See Limits.BatchCost.
 func (m *Machine) Enqueue(command []byte, cost time.Duration) (Proposal, error) {
-	return m.enqueueOne(Addressed{m.id, command}, cost, false)
+	return m.enqueueOne(Addressed{m.id, command}, cost, 0)
 }
 
 // open loads the state machine.

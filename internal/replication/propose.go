@@ -20,7 +20,7 @@ type proposal struct {
 	single   [1]Addressed // room for one
 	bytes    int
 	cost     time.Duration
-	checksum bool // no command: an entry of its own, entryChecksum
+	checksum byte // if not zero, there is no command, and this is the kind of checksum entry
 	done     chan outcome
 
 	// Guarded by the queue's mutex. Once taken, the command may be executed.
@@ -130,7 +130,7 @@ func (q *queue) takeSome() []*proposal {
 	size, cost, n := 0, time.Duration(0), 0
 	for _, p := range q.list {
 		if !p.abandoned {
-			if len(batch) > 0 && (p.checksum || batch[0].checksum || len(batch) >= q.limits.BatchCommands ||
+			if len(batch) > 0 && (p.checksum != 0 || batch[0].checksum != 0 || len(batch) >= q.limits.BatchCommands ||
 				size+p.bytes > q.limits.BatchBytes || cost+p.cost > q.limits.BatchCost) {
 				break
 			}
@@ -216,7 +216,7 @@ func (g *Group) EnqueueJointly(commands []Addressed, cost time.Duration) (Propos
 }
 
 // propose has a command executed, or a checksum computed, and returns the result.
-func (g *Group) propose(ctx context.Context, c Addressed, checksum bool) (any, error) {
+func (g *Group) propose(ctx context.Context, c Addressed, checksum byte) (any, error) {
 	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, checksum)
 	if err != nil {
 		return nil, err
@@ -224,7 +224,7 @@ func (g *Group) propose(ctx context.Context, c Addressed, checksum bool) (any, e
 	return p.Result(ctx)
 }
 
-func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum bool) (Proposal, error) {
+func (g *Group) enqueueOne(c Addressed, cost time.Duration, checksum byte) (Proposal, error) {
 	p := proposals.Get().(*proposal)
 	p.single[0], p.cost, p.checksum = c, cost, checksum
 	p.commands = p.single[:]
@@ -380,8 +380,8 @@ func (g *Group) landing(logs []*raft.Log) (*flight, int) {
 }
 
 func encodeEntry(batch []*proposal) []byte {
-	if batch[0].checksum {
-		return appendChecksumEntry(nil, batch[0].commands[0].To)
+	if batch[0].checksum != 0 {
+		return appendChecksumEntry(nil, batch[0].checksum, batch[0].commands[0].To)
 	}
 	size := 1 + commandOverhead
 	for _, p := range batch {

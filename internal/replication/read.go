@@ -80,6 +80,9 @@ func (g *Group) ReadStale(maxStaleness time.Duration, fn func() error) error {
 	return fn()
 }
 
+// HasCaughtUp reports whether this replica has, at some time since it started, applied everything that a leader had committed.
+func (g *Group) HasCaughtUp() bool { return !g.currentAt().IsZero() }
+
 // currentAt returns a time at which what is applied here was current.
 func (g *Group) currentAt() time.Time {
 	current := g.transport.fresh.at(g.AppliedIndex())

@@ -298,6 +298,7 @@ func (g *Group) Members() []Replica {
 		contact := g.lease.contactOf(member)
 		out = append(out, Replica{
 			Member: member, Node: member.Node(), Voter: server.Suffrage == raft.Voter, Contact: contact.sent, Match: contact.match,
+			Conflict: g.histories.get(member).conflict,
 		})
 	}
 	return out

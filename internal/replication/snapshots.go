@@ -60,10 +60,19 @@ func (s *snapshotStore) advance(applied, term uint64) error {
 	if _, last, _ := s.log.extent(); applied > last || applied <= s.index() {
 		return nil
 	}
-	configuration, at, err := s.log.configurationAt(applied)
-	if err != nil {
+	next, err := s.recordAt(applied, term)
+	if err != nil || len(next.Configuration.Servers) == 0 { // it has not heard of its group yet
 		return err
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current = &next
+	return nil
+}
+
+// recordAt builds the record of a snapshot at an applied index, with the newest known configuration up to that index.
+func (s *snapshotStore) recordAt(applied, term uint64) (snapshotRecord, error) {
+	configuration, at, err := s.log.configurationAt(applied)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := snapshotRecord{State: applied}
@@ -73,13 +82,9 @@ func (s *snapshotStore) advance(applied, term uint64) error {
 	if at > next.ConfigurationIndex {
 		next.Configuration, next.ConfigurationIndex = configuration, at
 	}
-	if len(next.Configuration.Servers) == 0 {
-		return nil // it has not heard of its group yet
-	}
 	next.Version, next.Size = raft.SnapshotVersionMax, tokenBytes
 	next.ID, next.Index, next.Term = fmt.Sprintf("%d-%d-0", term, applied), applied, term
-	s.current = &next
-	return nil
+	return next, err
 }
 
 // snapshotSink is a snapshot in the making.

@@ -19,7 +19,7 @@ import (
 // bytes of group and 8 bytes of index, which the state has to contain at least.
 // The answer is a sequence of frames: 4 bytes of length of the body, 4 bytes of
 // CRC-32C of the body, 1 byte of kind, and the body. First comes frameState
-// (applied index, applied term), then frameKeys (for each key: 4 bytes of length,
+// (applied index, applied term, length and bytes of the term history), then frameKeys (for each key: 4 bytes of length,
 // key, 4 bytes of length, value), then frameEnd (number of keys), or frameRefused
 // with a text.
 const (
@@ -78,14 +78,19 @@ func receiveState(conn net.Conn, atLeast uint64, into *storage.Replacement) (ind
 		case kind == frameState:
 			m := reader{b: body}
 			index = m.u64()
-			term := m.u64()
+			term, terms := m.u64(), m.bytes()
 			if err := m.done(); err != nil {
 				return 0, 0, err
 			}
 			if index < atLeast {
 				return 0, 0, fmt.Errorf("state is of index %d, %d is needed", index, atLeast)
 			}
+			if len(terms)%termRecordBytes != 0 || len(terms) > maxTermHistoryBytes {
+				return 0, 0, errMessage
+			}
 			into.SetMeta(keyApplied, appendU64(nil, index, term))
+			into.SetMeta(keyTerms, terms)
+			into.SetMeta(keyReceived, appendU64(nil, index))
 		case kind == frameKeys:
 			m := reader{b: body}
 			for !m.bad && len(m.b) > 0 {
@@ -206,7 +211,11 @@ func sendSnapshot(w *streamWriter, snap *storage.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if err := w.write(frameState, appendU64(nil, index, term)); err != nil {
+	terms, _, err := snap.Meta(keyTerms)
+	if err != nil {
+		return err
+	}
+	if err := w.write(frameState, appendBytes(appendU64(nil, index, term), terms)); err != nil {
 		return err
 	}
 	it, err := snap.NewIterator(nil, nil)

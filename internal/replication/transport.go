@@ -50,6 +50,9 @@ type transport struct {
 	logger   *slog.Logger
 	fresh    *freshness
 	room     func(context.Context) error // waits until more can be taken
+	admit    func(object.NodeID) error   // Config.Admit
+	// checkHistory must return nil before a leader sends entries, heartbeats or snapshots to a member.
+	checkHistory func(member MemberID, term uint64) error
 
 	incoming  chan raft.RPC
 	ctx       context.Context // ends with the replica
@@ -84,6 +87,9 @@ func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (ra
 }
 
 func (t *transport) call(to raft.ServerID, method uint16, timeout time.Duration, req []byte) ([]byte, error) {
+	if err := t.admit(MemberID(to).Node()); err != nil {
+		return nil, fmt.Errorf("%w: %w", cluster.ErrUnreachable, err)
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	return t.network.Call(ctx, MemberID(to).Node(), method, address(req, t.self, MemberID(to)))
@@ -115,6 +121,9 @@ func (t *transport) replicates(id raft.ServerID, term uint64) bool {
 }
 
 func (t *transport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
+		return err
+	}
 	if t.notices.known(MemberID(id), req) {
 		*resp = raft.AppendEntriesResponse{RPCHeader: header(MemberID(id)), Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
 		return nil
@@ -218,6 +227,9 @@ func (t *transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *
 
 // InstallSnapshot sends the token of a snapshot; the follower fetches the state.
 func (t *transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
+		return err
+	}
 	token, err := io.ReadAll(io.LimitReader(data, tokenBytes))
 	if err != nil {
 		return err

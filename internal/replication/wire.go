@@ -20,6 +20,8 @@ const (
 	methodTimeoutNow  uint16 = 0x0405
 	methodChecksum    uint16 = 0x0406
 	methodIndexes     uint16 = 0x0407
+	methodCommitted   uint16 = 0x0408
+	methodConflict    uint16 = 0x0409
 	streamState              = "ssmr.state"
 	raftProtocol             = raft.ProtocolVersionMax
 	maxEntriesPerCall        = 1 << 12

@@ -1,0 +1,205 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// Raft guarantees that every leader has every committed entry, but only if no voter forgets what it has
+// acknowledged. If a voter is restored from an old copy and nobody notices, a leader can be elected that lacks
+// committed entries. Raft would then overwrite those entries on the replicas that still have them, or leave their
+// state different from the leader's.
+//
+// A leader therefore asks each member for its newest committed entry before it sends anything else in a term. If the
+// leader lacks that entry, it sends nothing to the member, and tells it to stop with a ConflictError.
+
+// ConflictError stops a replica that has a committed entry which the current leader lacks. The replica's data is
+// unchanged, and may be the only copy of acknowledged writes.
+type ConflictError struct {
+	Group  object.GroupID
+	Index  uint64 // the replica's newest committed entry
+	Leader object.NodeID
+}
+
+// Error describes the conflict.
+func (e *ConflictError) Error() string {
+	return fmt.Sprintf("log entry %d of Raft group %d was committed, but the current leader, node %s, does not have it", e.Index, e.Group, e.Leader)
+}
+
+// entryID identifies a log entry. The zero value means that there is no entry.
+type entryID struct {
+	index, term uint64
+	// appended is the time at which the leader appended the entry, in Unix nanoseconds, or zero if it is unknown. It tells
+	// entries apart if voters that forgot their term have elected a second leader for it.
+	appended uint64
+}
+
+// entryID returns the identity of an entry, and false if the log does not contain the index.
+func (s *logStore) entryID(index uint64) (entryID, bool, error) {
+	var l raft.Log
+	if err := s.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) {
+		return entryID{}, false, nil
+	} else if err != nil {
+		return entryID{}, false, err
+	}
+	id := entryID{index: index, term: l.Term}
+	if !l.AppendedAt.IsZero() {
+		id.appended = uint64(l.AppendedAt.UnixNano())
+	}
+	return id, true, nil
+}
+
+// keyTerms is a key of Space.Meta. Its value is the term history, which outlives log truncation: for each earlier term
+// in which entries were applied, oldest first, the last applied index (8 bytes) and the term (8).
+var keyTerms = []byte("terms")
+
+const (
+	termRecordBytes     = 16
+	maxTermHistoryBytes = 1024 * termRecordBytes
+)
+
+// endTerm adds the term of the last applied entry to the term history.
+func (a *applier) endTerm() {
+	a.terms = appendU64(a.terms[max(len(a.terms)+termRecordBytes-maxTermHistoryBytes, 0):], a.index, a.term)
+	a.batch.SetMeta(keyTerms, a.terms)
+}
+
+// newestCommitted returns the newest entry that this replica knows to be committed.
+func (g *Group) newestCommitted() (entryID, error) {
+	index, term, err := readApplied(g.space)
+	if err != nil || index <= g.committedAtStart.index {
+		return g.committedAtStart, err
+	}
+	// After a state transfer, the log may lack the entry or have an outdated one at its index.
+	id, found, err := g.logs.entryID(index)
+	if !found || id.term != term {
+		id = entryID{index: index, term: term}
+	}
+	return id, err
+}
+
+// contains reports whether this replica's log has, or had before it was truncated, the given entry. It also returns
+// true if the entry is older than the term history.
+func (g *Group) contains(id entryID) (bool, error) {
+	if id.index == 0 {
+		return true, nil
+	}
+	if own, found, err := g.logs.entryID(id.index); found || err != nil {
+		return own.term == id.term && (id.appended == 0 || own.appended == id.appended), err
+	}
+	// The applied index is read first: if a term ends between the two reads, it is then listed twice and not omitted.
+	index, term, err := readApplied(g.space)
+	if err != nil {
+		return false, err
+	}
+	history, _, err := g.space.Meta(keyTerms)
+	if err != nil {
+		return false, err
+	}
+	if len(history)%termRecordBytes != 0 {
+		return false, fmt.Errorf("%w: term history of %d bytes", storage.ErrCorrupt, len(history))
+	}
+	truncated := len(history) == maxTermHistoryBytes
+	for r := (reader{b: appendU64(history, index, term)}); len(r.b) > 0; truncated = false {
+		if last, term := r.u64(), r.u64(); term == id.term && id.index <= last || truncated && id.term < term {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// historyChecks holds the results of a leader's checks of its members.
+type historyChecks struct {
+	mu      sync.Mutex // guards results
+	results map[MemberID]historyCheck
+}
+
+type historyCheck struct {
+	term     uint64
+	conflict *ConflictError // nil if the leader has the member's committed entries
+}
+
+func (h *historyChecks) get(member MemberID) historyCheck {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.results[member]
+}
+
+// set stores a result and reports whether it differs from the previous one.
+func (h *historyChecks) set(member MemberID, check historyCheck) (changed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.results == nil {
+		h.results = make(map[MemberID]historyCheck)
+	}
+	previous := h.results[member]
+	h.results[member] = check
+	return previous.term != check.term || (previous.conflict == nil) != (check.conflict == nil)
+}
+
+// checkHistory returns nil if this replica, the leader of the given term, has all entries that a member has committed.
+func (g *Group) checkHistory(member MemberID, term uint64) error {
+	if last := g.histories.get(member); last.term == term && last.conflict == nil {
+		return nil
+	}
+	timeout := appendHeartbeats * g.host.cfg.Timing.Heartbeat
+	answer, err := g.transport.call(raft.ServerID(member), methodCommitted, g.host.cfg.Timing.Heartbeat, startMessage(g.id, 0))
+	if err != nil {
+		return err
+	}
+	committed, err := decodeEntryID(answer)
+	if err != nil {
+		return err
+	}
+	if has, err := g.contains(committed); err != nil {
+		return err
+	} else if has {
+		g.histories.set(member, historyCheck{term: term})
+		return nil
+	}
+	conflict := &ConflictError{Group: g.id, Index: committed.index, Leader: g.host.self}
+	if g.histories.set(member, historyCheck{term, conflict}) {
+		g.log.Error("a replica has committed log entries that this leader lacks; nothing is replicated to it", "member", member, "index", committed.index)
+	}
+	// A deposed leader may lack entries too. Only a leader that a majority still follows may stop the member.
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
+	defer cancel()
+	var has bool
+	if err := g.Read(ctx, func() (err error) { has, err = g.contains(committed); return err }); err == nil && !has {
+		_, _ = g.transport.call(raft.ServerID(member), methodConflict, timeout, appendEntryID(startMessage(g.id, 24), committed)) // the next check repeats it
+	}
+	return conflict
+}
+
+func (g *Group) handleCommitted(_ context.Context, _ MemberID, b []byte) ([]byte, error) {
+	if len(b) > 0 {
+		return nil, errMessage
+	}
+	id, err := g.newestCommitted()
+	return appendEntryID(nil, id), err
+}
+
+func (g *Group) handleConflict(_ context.Context, leader MemberID, b []byte) ([]byte, error) {
+	id, err := decodeEntryID(b)
+	if err == nil {
+		g.fail(&ConflictError{Group: g.id, Index: id.index, Leader: leader.Node()})
+	}
+	return nil, err
+}
+
+func appendEntryID(dst []byte, id entryID) []byte {
+	return appendU64(dst, id.index, id.term, id.appended)
+}
+
+func decodeEntryID(b []byte) (entryID, error) {
+	r := reader{b: b}
+	id := entryID{index: r.u64(), term: r.u64(), appended: r.u64()}
+	return id, r.done()
+}

@@ -1,0 +1,175 @@
+package replication
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// ReconcileConfig describes two salvaged stores (see storage.Salvage) that no Host is using.
+type ReconcileConfig struct {
+	State, Log *storage.Store
+	// StateHasGaps is true if keys may be missing from the state store.
+	StateHasGaps bool
+	// SoleNode is the name of the node if it has no peers, and empty otherwise.
+	SoleNode object.NodeID
+}
+
+// Reconciled describes what is left of a group after Reconcile.
+type Reconciled struct {
+	Group object.GroupID
+	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost.
+	LastIndex uint64
+	// StateHasGaps is true if keys may be missing from the group's state, because the log could not rebuild it.
+	StateHasGaps bool
+}
+
+// Reconcile makes each group's log continue its state, so that the replica can start after either store has lost data.
+// It discards the log entries that cannot be applied. The replica may afterwards lack writes that it has acknowledged.
+func Reconcile(cfg ReconcileConfig) ([]Reconciled, error) {
+	inState, stateErr := cfg.State.Groups()
+	inLog, logErr := cfg.Log.Groups()
+	if err := errors.Join(stateErr, logErr); err != nil {
+		return nil, err
+	}
+	var all []Reconciled
+	for _, group := range slices.Compact(slices.Sorted(slices.Values(append(inState, inLog...)))) {
+		result, err := reconcileGroup(cfg, group)
+		if err != nil {
+			return nil, fmt.Errorf("Raft group %d: %w", group, err)
+		}
+		all = append(all, result)
+	}
+	return all, nil
+}
+
+func reconcileGroup(cfg ReconcileConfig, group object.GroupID) (result Reconciled, err error) {
+	result.Group = group
+	state, stateErr := cfg.State.Space(group)
+	logSpace, logErr := cfg.Log.Space(group)
+	if err := errors.Join(stateErr, logErr); err != nil {
+		return result, err
+	}
+	runs, err := logRuns(logSpace)
+	if err != nil {
+		return result, err
+	}
+	snapshots, err := openSnapshots(group, cfg.SoleNode, &logStore{space: logSpace})
+	if err != nil {
+		return result, err
+	}
+	applied, term, err := readApplied(state)
+	if err != nil {
+		return result, err
+	}
+	switch completeLog := len(runs) > 0 && runs[0].first == 1 && runs[0].last >= applied; {
+	case cfg.StateHasGaps && completeLog:
+		if err := clearState(state); err != nil {
+			return result, err
+		}
+		applied, term = 0, 0
+	case cfg.StateHasGaps && cfg.SoleNode == "":
+		return result, errors.New("the state is incomplete, and would differ from that of the other replicas")
+	case applied == 0 && !completeLog && (len(runs) > 0 || snapshots.current != nil || cfg.SoleNode != ""):
+		return result, errors.New("the state is lost, and the log does not reach back to the beginning")
+	default:
+		result.StateHasGaps = cfg.StateHasGaps
+	}
+
+	// The log must continue from the state, or from a snapshot record that the state satisfies.
+	base := applied
+	if index, needed := snapshots.indexes(); needed <= applied {
+		base = max(base, index)
+	}
+	var kept logRun
+	if i := slices.IndexFunc(runs, func(r logRun) bool { return r.first <= base+1 && base <= r.last }); i >= 0 {
+		kept = runs[i]
+	}
+	result.LastIndex = max(base, kept.last)
+	b := logSpace.NewWriteBatch()
+	defer b.Close()
+	b.DeleteRange([]byte{keyLog}, logKey(kept.first))
+	b.DeleteRange(logKey(kept.last+1), []byte{keyLog + 1})
+	if applied == 0 {
+		b.Delete([]byte{keySnapshot})
+	}
+	if err := b.Commit(storage.Sync); err != nil || result.LastIndex == 0 {
+		return result, err
+	}
+	if snapshots.log, err = openLog(logSpace, Limits{}.withDefaults(), nil, nil); err != nil {
+		return result, err
+	}
+	if err := snapshots.log.raiseTerm(term); err != nil || applied == 0 || base > applied {
+		return result, err
+	}
+	return result, snapshots.recordState(applied, term)
+}
+
+// logRun is a sequence of log entries without a gap.
+type logRun struct{ first, last uint64 }
+
+func logRuns(space *storage.Space) ([]logRun, error) {
+	it, err := space.NewIterator(logKey(0), logKey(math.MaxUint64))
+	if err != nil {
+		return nil, err
+	}
+	var runs []logRun
+	for ok := it.First(); ok; ok = it.Next() {
+		index := binary.BigEndian.Uint64(it.Key()[1:])
+		if n := len(runs); n > 0 && runs[n-1].last+1 == index {
+			runs[n-1].last = index
+		} else {
+			runs = append(runs, logRun{index, index})
+		}
+	}
+	return runs, it.Close()
+}
+
+func clearState(state *storage.Space) error {
+	empty, err := state.Replace()
+	if err != nil {
+		return err
+	}
+	defer empty.Abort()
+	return empty.Finish()
+}
+
+// keyCurrentTerm is the key under which hashicorp/raft stores its term.
+var keyCurrentTerm = []byte("CurrentTerm")
+
+// raiseTerm makes Raft's stored term at least as high as the given term and the term of the last log entry.
+func (s *logStore) raiseTerm(term uint64) error {
+	last, _, err := s.entryID(s.last)
+	if err != nil {
+		return err
+	}
+	stored, err := s.GetUint64(keyCurrentTerm)
+	if err != nil && !errors.Is(err, errNotFound) {
+		return err
+	}
+	return s.SetUint64(keyCurrentTerm, max(term, last.term, stored))
+}
+
+// recordState durably records a snapshot at the applied index. If no record of the group's members is left, the
+// snapshot store's node, if it has one, becomes the only member.
+func (s *snapshotStore) recordState(applied, term uint64) error {
+	record, err := s.recordAt(applied, term)
+	if err != nil {
+		return err
+	}
+	if len(record.Configuration.Servers) == 0 {
+		if s.node == "" {
+			return errors.New("the list of the group's members is lost")
+		}
+		record.Configuration = raft.Configuration{Servers: []raft.Server{voter(s.node)}}
+	}
+	record.ConfigurationIndex = min(max(record.ConfigurationIndex, 1), applied)
+	return s.record(record, false)
+}

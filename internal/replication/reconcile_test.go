@@ -1,0 +1,80 @@
+package replication
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/storage/storagetest"
+)
+
+func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log *storage.Store) {
+	t.Helper()
+	state, stateErr := storage.Open("state", storage.Options{FS: stateDisk.FS()})
+	log, logErr := storage.Open("log", storage.Options{FS: logDisk.FS(), ForLog: true})
+	if err := errors.Join(stateErr, logErr); err != nil {
+		t.Fatal(err)
+	}
+	return state, log
+}
+
+// TestReconcile combines the stores of a single node from different times.
+func TestReconcile(t *testing.T) {
+	c := newTrio(t, 1, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 30 })
+	r := c.replicas["a"]
+	disks := map[int]*storagetest.Disk{0: storagetest.NewDisk()} // by the value of x
+	for x := 1; x <= 100; x++ {
+		c.add("x 1")
+		if x == 10 || x == 20 || x == 90 || x == 100 {
+			if err := r.group.Compact(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			disks[x] = r.disk.Copy()
+		}
+	}
+	c.stop("a")
+	for name, test := range map[string]struct {
+		state, log int
+		gaps       bool
+		want       int64
+		wantGaps   bool
+		wantErr    string
+	}{
+		"nothing is lost":                     {state: 100, log: 100, want: 100},
+		"log has lost its end":                {state: 100, log: 90, want: 100},
+		"log is lost":                         {state: 100, log: 0, want: 100},
+		"log reaches back to the state":       {state: 90, log: 100, want: 100},
+		"log does not reach back":             {state: 10, log: 100, want: 10},
+		"complete log rebuilds lost state":    {state: 0, log: 20, want: 20},
+		"complete log rebuilds damaged state": {state: 10, log: 20, gaps: true, want: 20},
+		"damaged state stays":                 {state: 100, log: 100, gaps: true, want: 100, wantGaps: true},
+		"nothing is left":                     {state: 0, log: 100, wantErr: "the state is lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r.disk, r.logDisk = disks[test.state].Copy(), disks[test.log].Copy()
+			state, log := openStores(t, r.disk, r.logDisk)
+			groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: test.gaps, SoleNode: "a"})
+			if err := errors.Join(state.Close(), log.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if test.wantErr != "" {
+				if err == nil || !strings.Contains(err.Error(), test.wantErr) {
+					t.Errorf("got %v, want %q", err, test.wantErr)
+				}
+				return
+			}
+			if err != nil || len(groups) != 1 || groups[0].StateHasGaps != test.wantGaps {
+				t.Fatalf("%+v, %v", groups, err)
+			}
+			for restarts := range int64(2) {
+				c.start("a")
+				if got := c.add("x 1") - 1 - restarts; got != test.want {
+					t.Errorf("x is %d, want %d", got, test.want)
+				}
+				c.stop("a")
+			}
+		})
+	}
+}
