@@ -128,6 +128,8 @@ func (m Memory) Of(available int64) int64 {
 type Storage struct {
 	CacheBytes    int64
 	MemtableBytes int64
+	// CompareInterval is the pause between two background comparisons of the replicas' checksums.
+	CompareInterval time.Duration
 }
 
 // Timing sets time-outs.

@@ -134,6 +134,11 @@ var keys = []key{
 	{"storage.memtable", "32MiB", "memory for writes before they go to a table file; there are several", "a size from 1MiB to 1GiB",
 		func(c *Config, raw any) error { return setSize(&c.Storage.MemtableBytes, raw, 1<<20, 1<<30) },
 		func(c *Config) string { return formatSize(c.Storage.MemtableBytes) }},
+	{"storage.compare-interval", "10m", "pause between background comparisons of the replicas' checksums; longer if a comparison takes more than a tenth of it", "a duration from 100ms to 8760h",
+		func(c *Config, raw any) error {
+			return setDuration(&c.Storage.CompareInterval, raw, 100*time.Millisecond, 8760*time.Hour)
+		},
+		func(c *Config) string { return c.Storage.CompareInterval.String() }},
 
 	{"timing.heartbeat", "700ms", "a follower that hears nothing for so long starts an election", "a duration from 50ms to 1m",
 		func(c *Config, raw any) error {

@@ -31,6 +31,7 @@ limits:
 storage:
   cache: 128MiB               # blocks read from disk
   memtable: 32MiB             # writes before they go to a table file
+  compare-interval: 10m       # pause between background comparisons of the replicas
 
 timing:
   heartbeat: 700ms            # silence after which a follower starts an election

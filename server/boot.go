@@ -34,6 +34,9 @@ func (n *Node) openDataDir(context.Context) error {
 		return err
 	}
 	n.dir = dir
+	if dir.identityDamage != nil {
+		n.log.Warn("restored the identity file from its copy", "reason", dir.identityDamage)
+	}
 	n.onClose("data folder", dir.close)
 	return nil
 }
@@ -133,25 +136,41 @@ func (n *Node) joinNetwork(context.Context) error {
 	return nil
 }
 
+// openFormation begins to answer the introductions of other nodes.
+func (n *Node) openFormation(context.Context) error {
+	replaced := func(err error) { go n.fail(err) } // the caller holds the formation's lock, which fail may need
+	n.formation = newFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, replaced)
+	n.formation.waits = n.sessions.waits
+	return nil
+}
+
 func (n *Node) openState(context.Context) (err error) {
-	n.state, err = storage.Open(filepath.Join(n.dir.path, "state"), storage.Options{
-		CacheBytes: n.cfg.Storage.CacheBytes, MemTableBytes: int(n.cfg.Storage.MemtableBytes), MaxOpenFiles: n.files,
-		Logger: n.log.With("part", "state store"),
-	})
-	if err == nil {
-		n.onClose("state store", n.state.Close)
-	}
+	n.state, err = n.openStore("state store", stateDir, storage.Options{CacheBytes: n.cfg.Storage.CacheBytes})
 	return err
 }
 
 func (n *Node) openLog(context.Context) (err error) {
-	n.logs, err = storage.Open(filepath.Join(n.dir.path, "log"), storage.Options{
-		ForLog: true, MemTableBytes: int(n.cfg.Storage.MemtableBytes), MaxOpenFiles: n.files, Logger: n.log.With("part", "log store"),
-	})
-	if err == nil {
-		n.onClose("log store", n.logs.Close)
-	}
+	n.logs, err = n.openStore("log store", logDir, storage.Options{ForLog: true})
 	return err
+}
+
+// openStore opens a store in the data directory, and fails the node if the store fails later.
+func (n *Node) openStore(what, dir string, opts storage.Options) (*storage.Store, error) {
+	opts.MemTableBytes, opts.MaxOpenFiles, opts.Logger = int(n.cfg.Storage.MemtableBytes), n.files, n.log.With("part", what)
+	opts.MustExist = n.dir.identity.Formed // the stores are created before the cluster is formed
+	store, err := storage.Open(filepath.Join(n.dir.path, dir), opts)
+	if err != nil {
+		return nil, asDamage(err)
+	}
+	n.onClose(what, store.Close)
+	n.runUntilClosed("watcher of the "+what, func(ctx context.Context) {
+		select {
+		case <-store.Failed():
+			n.fail(storeFailure(store))
+		case <-ctx.Done():
+		}
+	})
+	return store, nil
 }
 
 // openLocks begins to keep advisory locks: those of this node's sessions, and all while it leads the oracle.
@@ -216,7 +235,7 @@ func (n *Node) startPlanner(context.Context) error {
 	}
 	executor, err := execute.New(execute.Config{
 		TransactionBytes: n.cfg.Limits.TransactionBytes, SnapshotAge: n.cfg.Limits.SnapshotAge, Logger: n.log.With("part", "execute"),
-		StatisticsDir: filepath.Join(n.dir.path, "statistics"),
+		StatisticsDir: filepath.Join(n.dir.path, statisticsDir),
 	}, execute.Dependencies{
 		Catalog: n.cache, Directory: n.cache, Schema: n.cache, Mover: n.cache, Sequences: n.cache,
 		Partitions: executorsPartitions{n.client}, Founder: founder{n.cache, n.client}, Policies: n.policies, Status: n.monitor,
@@ -260,12 +279,6 @@ func (n *Node) settings() map[string]string {
 // serveClients lets the clients in whom listen has sent away.
 func (n *Node) serveClients(context.Context) error {
 	n.sessions.planner.Store(n.planner)
-	go func() {
-		<-n.host.Failed()
-		if err := n.host.Err(); err != nil {
-			n.fail(err)
-		}
-	}()
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,8 +19,13 @@ import (
 
 const (
 	identityFile = "ssmr.json"
-	lockFile     = "ssmr.lock"
-	attemptsFile = "attempts"
+	// identityCopyFile has the same content as identityFile, and is read if that is damaged or missing.
+	identityCopyFile = "ssmr.json.copy"
+	lockFile         = "ssmr.lock"
+	attemptsFile     = "attempts"
+	stateDir         = "state"
+	logDir           = "log"
+	statisticsDir    = "statistics"
 )
 
 // identity says whom a data folder belongs to. It is written once.
@@ -39,6 +45,44 @@ type identity struct {
 	// Members are those that have taken the places of founders since, or of each other, as far as
 	// this node has heard.
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
+	// Fault is set if the stores must not be used.
+	Fault *dataFault `json:"fault,omitempty"`
+	// Checksum is the CRC-32 of the compact JSON encoding of the identity without this field.
+	Checksum uint32 `json:"checksum,omitempty"`
+}
+
+// encode returns the content of the identity file.
+func (id identity) encode() ([]byte, error) {
+	var err error
+	if id.Checksum, err = id.computeChecksum(); err != nil {
+		return nil, err
+	}
+	text, err := json.MarshalIndent(id, "", "  ")
+	return append(text, '\n'), err
+}
+
+func (id identity) computeChecksum() (uint32, error) {
+	id.Checksum = 0
+	text, err := json.Marshal(id)
+	return crc32.ChecksumIEEE(text), err
+}
+
+// readIdentityFile reads and verifies one of the two copies of the identity.
+func (d *dataDir) readIdentityFile(name string) (id identity, err error) {
+	text, err := os.ReadFile(filepath.Join(d.path, name))
+	if err != nil {
+		return id, fmt.Errorf("data directory: %w", err)
+	}
+	if version := format.PeekVersion(text, "format"); version != 0 && version != format.Version {
+		return id, &format.VersionError{Subject: "data directory " + d.path, Version: version}
+	}
+	if err := format.Unmarshal(text, &id); err != nil {
+		return id, fmt.Errorf("data directory %s: %s is damaged: %w", d.path, name, err)
+	}
+	if sum, err := id.computeChecksum(); err != nil || sum != id.Checksum {
+		return id, fmt.Errorf("data directory %s: %s is damaged: its checksum is wrong", d.path, name)
+	}
+	return id, nil
 }
 
 // member returns which member of the cluster a node is.
@@ -76,6 +120,8 @@ type dataDir struct {
 	path     string
 	lock     *os.File
 	identity identity
+	// identityDamage is why the identity was read from its second copy; nil if it was not.
+	identityDamage error
 }
 
 // openDataDir opens or makes the folder, and counts one more start.
@@ -122,23 +168,18 @@ func lockDir(path string) (*os.File, error) {
 // readIdentity reads whose folder it is, and refuses one that is not this node's.
 func (d *dataDir) readIdentity(cfg *configs.Config) error {
 	own := identity{Format: format.Version, Cluster: cfg.Cluster.Name, Node: cfg.Node}
-	text, err := os.ReadFile(filepath.Join(d.path, identityFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return d.claim(own)
-	}
-	if err != nil {
-		return fmt.Errorf("data folder: %w", err)
-	}
-	if version := format.PeekVersion(text, "format"); version != 0 && version != format.Version {
-		return &format.VersionError{Subject: "data directory " + d.path, Version: version}
-	}
-	var got identity
-	if err := format.Unmarshal(text, &got); err != nil {
-		return fmt.Errorf("data folder %s: %s is damaged: %w", d.path, identityFile, err)
+	got, err := d.readIdentityFile(identityFile)
+	if err != nil && !errors.As(err, new(*format.VersionError)) {
+		var copyErr error
+		if got, copyErr = d.readIdentityFile(identityCopyFile); copyErr == nil {
+			d.identityDamage, err = err, nil
+		} else if errors.Is(err, fs.ErrNotExist) && errors.Is(copyErr, fs.ErrNotExist) {
+			return d.claim(own)
+		}
 	}
 	switch {
-	case got.Format < 1 || got.Folder == "":
-		return fmt.Errorf("data folder %s: %s is damaged: it names no format or folder", d.path, identityFile)
+	case err != nil:
+		return err
 	case got.Cluster != own.Cluster:
 		return fmt.Errorf("data folder %s belongs to cluster %q, this server is of cluster %q", d.path, got.Cluster, own.Cluster)
 	case got.Node != own.Node:
@@ -160,7 +201,8 @@ func isFolderError(err error) bool { return errors.As(err, new(*folderError)) }
 // errReplaced says that another folder has taken the place of this one, for good: what the cluster has
 // acknowledged since is not in it.
 func errReplaced(path string, node object.NodeID) error {
-	return &folderError{fmt.Sprintf("data folder %s has been replaced by another one of node %q and cannot come back; start the node with that one", path, node)}
+	return &folderError{fmt.Sprintf("data folder %s has been replaced by another one of node %q and cannot come back; "+
+		"start the node with that one, or, if that is gone, with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
 }
 
 // claim takes an empty folder for this node; a folder that holds other
@@ -180,19 +222,20 @@ func (d *dataDir) claim(own identity) error {
 	return nil
 }
 
-// writeIdentity replaces the identity file so that a crash leaves the old one or
-// the new one.
+// writeIdentity replaces both copies of the identity file. A crash leaves the old or the new content in each.
 func (d *dataDir) writeIdentity() error {
-	text, err := json.MarshalIndent(d.identity, "", "  ")
+	text, err := d.identity.encode()
 	if err != nil {
 		return err
 	}
-	name := filepath.Join(d.path, identityFile)
-	if err := writeSynced(name+".new", append(text, '\n')); err != nil {
-		return fmt.Errorf("data folder: %w", err)
-	}
-	if err := os.Rename(name+".new", name); err != nil {
-		return fmt.Errorf("data folder: %w", err)
+	for _, name := range []string{identityFile, identityCopyFile} {
+		name = filepath.Join(d.path, name)
+		if err := writeSynced(name+".new", text); err != nil {
+			return fmt.Errorf("data folder: %w", err)
+		}
+		if err := os.Rename(name+".new", name); err != nil {
+			return fmt.Errorf("data folder: %w", err)
+		}
 	}
 	return syncDir(d.path)
 }

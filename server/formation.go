@@ -42,6 +42,9 @@ type introduction struct {
 	Started    time.Time                `json:"started"`
 	// Members is identity.Members.
 	Members map[object.NodeID]replication.MemberID `json:"members,omitempty"`
+	// Rejoining says that the node has given up its data and waits to replace its former self. It takes no part in
+	// forming a new cluster.
+	Rejoining bool `json:"rejoining,omitempty"`
 }
 
 // decodeIntroduction decodes the introduction of a node, which must have this node's format version.
@@ -69,9 +72,10 @@ type formation struct {
 	waits     func(what string) // is told what form waits for; nil: nobody is
 	replaced  func(error)       // is told that this node has been replaced
 
-	mu      sync.Mutex // guards what follows, and dir.identity
-	met     map[object.NodeID]introduction
-	misfits map[object.NodeID]string // why nodes do not fit, as was logged
+	mu        sync.Mutex // guards what follows, and dir.identity
+	rejoining bool       // see introduction.Rejoining
+	met       map[object.NodeID]introduction
+	misfits   map[object.NodeID]string // why nodes do not fit, as was logged
 }
 
 func newFormation(cfg *configs.Config, dir *dataDir, t *cluster.Transport, log *slog.Logger, started time.Time, replaced func(error)) *formation {
@@ -88,7 +92,7 @@ func (f *formation) introduce() introduction {
 	return introduction{
 		Version: format.Version, Node: f.cfg.Node, Folder: id.Folder, Formed: id.Formed, Founders: maps.Clone(id.Founders),
 		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
-		Members: maps.Clone(id.Members),
+		Members: maps.Clone(id.Members), Rejoining: f.rejoining,
 	}
 }
 
@@ -138,6 +142,8 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 			f.cfg.Node, f.dir.path, f.cfg.Node)}
 	}
 	switch {
+	case other.Rejoining && own.folder(from) != other.Folder:
+		return fmt.Errorf("the data of node %q is damaged or outdated; it will rejoin as a new member", from)
 	case own.Formed && own.folder(from) != other.Folder && !other.Formed:
 		return fmt.Errorf("node %q came with an empty data folder; if the one that it had is lost for good, run \"ssmr-server replace %s\"", from, from)
 	case own.Formed && own.folder(from) != other.Folder:
@@ -246,7 +252,7 @@ func (f *formation) meetAll(ctx context.Context) (missing []object.NodeID, err e
 		switch other, met := f.visit(ctx, n.Name); {
 		case met == nil && other.Formed:
 			return nil, f.join(other)
-		case errors.Is(met, errNotMet):
+		case errors.Is(met, errNotMet), other.Rejoining:
 			missing = append(missing, n.Name)
 		case isFolderError(met):
 			err = met // another node may know better

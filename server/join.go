@@ -19,10 +19,11 @@ import (
 // startReplicas forms the cluster and starts this node's replicas of the oracle
 // and of the partitions.
 func (n *Node) startReplicas(ctx context.Context) error {
-	n.formation = newFormation(&n.cfg.Config, n.dir, n.transport, n.log, n.started, n.fail)
-	n.formation.waits = n.sessions.waits
 	if err := n.formation.form(ctx); err != nil {
 		return fmt.Errorf("forming the cluster: %w", err)
+	}
+	if err := n.openWitness(ctx); err != nil {
+		return err
 	}
 	attempts, err := replication.OpenAttempts(filepath.Join(n.dir.path, attemptsFile))
 	if err != nil {
@@ -30,12 +31,14 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	}
 	n.host, err = replication.NewHost(replication.Config{
 		Network: n.transport, Member: n.dir.identity.member(n.cfg.Node), State: n.state, Log: n.logs, Attempts: attempts,
+		Admit: n.witness.admit, ReplicaFailed: n.replicaFailed,
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"),
 	})
 	if err != nil {
 		return err
 	}
 	n.onClose("replicas", n.host.Close)
+	n.witness.host.Store(n.host)
 	n.service, err = partitions.NewService(partitions.Config{
 		State: state.Limits{RecentBytes: n.recentBytes(), ColumnBytes: int(columnBytes(&n.cfg.Config)) / max(n.cfg.Partitions, 1), Memory: n.budget, Turns: n.turns}, StayLeader: n.cfg.Cluster.Leadership == "stay", CheckAssign: oracle.CheckJoint, Memory: n.budget,
 		Logger: n.log.With("part", "partitions"),
@@ -60,9 +63,10 @@ func (n *Node) startReplicas(ctx context.Context) error {
 	if err := n.openPartitions(ctx, nodes); err != nil {
 		return err
 	}
+	n.witness.replicasStarted.Store(true)
 	n.monitor = newMonitor(n)
 	n.transport.Handle(methodChecksums, n.handleChecksums)
-	n.transport.Handle(methodStopped, n.handleStopped)
+	n.transport.Handle(methodProblems, n.handleProblems)
 	n.transport.Handle(methodMembers, n.handleMembers)
 	n.transport.Handle(methodReplace, n.handleReplace)
 	n.onClose("monitor", n.monitor.close)
@@ -141,7 +145,7 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 		},
 	})
 	if err != nil {
-		return err
+		return asDamage(err)
 	}
 	replica, err := group.Machine(object.OracleMachine)
 	if err != nil {
@@ -203,7 +207,7 @@ func (n *Node) openPartition(p *catalog.Partition) error {
 	if g == nil {
 		var err error
 		if g, err = n.host.Start(replication.GroupConfig{ID: p.Group, Peers: p.Replicas, Join: n.joins(), Machine: n.service.StateMachine}); err != nil {
-			return err
+			return asDamage(err)
 		}
 	}
 	return n.service.Open(p.ID, g)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/cluster"
@@ -54,9 +53,8 @@ func successors(list []replication.Replica, decided bool) map[object.NodeID]repl
 
 // watchMembers keeps the members of the groups that this node leads as the oracle's group has them.
 func (n *Node) watchMembers(context.Context) error {
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
+	copying := !n.votesEverywhere()
+	n.runUntilClosed("members of groups", func(ctx context.Context) {
 		ticker := time.NewTicker(watchMembersEvery)
 		defer ticker.Stop()
 		var logged time.Time
@@ -65,6 +63,10 @@ func (n *Node) watchMembers(context.Context) error {
 				n.log.Warn("a replica is not replaced yet; it is tried again", "reason", err)
 				logged = time.Now()
 			}
+			if copying && n.votesEverywhere() {
+				n.log.Info("this node has caught up, and votes in all of its Raft groups")
+				copying = false
+			}
 			select {
 			case <-ticker.C:
 			case <-ctx.Done():
@@ -72,8 +74,15 @@ func (n *Node) watchMembers(context.Context) error {
 			}
 		}
 	})
-	n.onClose("members of groups", func() error { stop(); running.Wait(); return nil })
 	return nil
+}
+
+// votesEverywhere reports whether this node is a voter in all of its Raft groups.
+func (n *Node) votesEverywhere() bool {
+	self := cmp.Or(n.formation.members()[n.cfg.Node], replication.MemberID(n.cfg.Node))
+	return !slices.ContainsFunc(n.host.Groups(), func(g *replication.Group) bool {
+		return !slices.ContainsFunc(g.Members(), func(r replication.Replica) bool { return r.Member == self && r.Voter })
+	})
 }
 
 func (n *Node) alignMembers(ctx context.Context) (failure error) {

@@ -43,35 +43,40 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	budget    *memory.Budget // of memory, for what is done for clients
-	turns     *turns.Turns   // of what takes long
-	certs     *certs.Keeper  // nil: there is no TLS
-	audit     *slog.Logger   // nil: there is none
-	dir       *dataDir
-	ports     ports
-	sql       net.Listener
-	files     int // that each store may hold open
-	transport *cluster.Transport
-	formation *formation
-	state     *storage.Store
-	logs      *storage.Store
-	host      *replication.Host
-	service   *partitions.Service
-	client    *partitions.Client
-	oracle    *oracle.Service
-	locator   *oracle.Client
-	cache     *oracle.Cache
-	known     atomic.Pointer[oracle.Cache] // cache, for those who are started before it
-	policies  *registry.Registry
-	monitor   *monitor
-	locks     *advisory.Locks
-	channels  *notify.Channels
-	roles     *roles
-	executor  *execute.Executor
-	planner   *planner.Backend
-	pgwire    *pgwire.Server
-	sessions  sessions
-	failed    chan error
+	budget     *memory.Budget // of memory, for what is done for clients
+	turns      *turns.Turns   // of what takes long
+	certs      *certs.Keeper  // nil: there is no TLS
+	audit      *slog.Logger   // nil: there is none
+	dir        *dataDir
+	ports      ports
+	sql        net.Listener
+	files      int // that each store may hold open
+	transport  *cluster.Transport
+	formation  *formation
+	state      *storage.Store
+	logs       *storage.Store
+	host       *replication.Host
+	service    *partitions.Service
+	client     *partitions.Client
+	oracle     *oracle.Service
+	locator    *oracle.Client
+	cache      *oracle.Cache
+	known      atomic.Pointer[oracle.Cache] // cache, for those who are started before it
+	policies   *registry.Registry
+	monitor    *monitor
+	locks      *advisory.Locks
+	channels   *notify.Channels
+	roles      *roles
+	executor   *execute.Executor
+	planner    *planner.Backend
+	pgwire     *pgwire.Server
+	sessions   sessions
+	witness    *witness
+	mismatches mismatches
+	failed     chan error
+	failOnce   sync.Once
+	// abortStart cancels the steps of Start if the node fails meanwhile.
+	abortStart context.CancelFunc
 
 	// closers undo what Start did, in reverse.
 	closers  []closer
@@ -87,12 +92,13 @@ type closer struct {
 // Start boots a node and returns when it serves clients: their port, the data
 // folder, the cluster port, the stores, the oracle, the partitions, the policies, the
 // planner, the protocol, in this order. It waits until the cluster is formed and the oracle
-// has a leader, or ctx ends. After an error nothing is left open.
+// has a leader, or ctx ends. After an error nothing is left open; see also ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node)), started: time.Now(), failed: make(chan error, 1)}
+	ctx, n.abortStart = context.WithCancel(ctx)
 	n.newBudget()
 	n.divideFiles()
 	defer func() {
@@ -101,11 +107,12 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		}
 	}()
 	for _, step := range []func(context.Context) error{
-		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveProfiles, n.joinNetwork, n.openState, n.openLog,
-		n.startReplicas, n.openPolicies, n.openLocks, n.openChannels, n.startPlanner, n.serveClients, n.dropTemporary, n.watchPeers, n.watchMembers, n.watchRoles, n.watchGroups, n.watchBuilds,
+		n.openAudit, n.openCertificates, n.checkExposure, n.listen, n.openDataDir, n.serveProfiles, n.joinNetwork, n.openFormation, n.rejoinAfterFault, n.openState, n.openLog,
+		n.startReplicas, n.openPolicies, n.openLocks, n.openChannels, n.startPlanner, n.serveClients, n.dropTemporary, n.watchPeers, n.watchMembers, n.watchRoles, n.watchGroups, n.watchBuilds, n.watchChecksums,
 	} {
 		if err := n.unlessHung(func() error { return step(ctx) }); err != nil {
-			return nil, err
+			n.fail(cmp.Or(storeFailure(n.state), storeFailure(n.logs), err))
+			return nil, <-n.failed // the first failure, which may have caused this one
 		}
 	}
 	return n, nil
@@ -116,14 +123,24 @@ func (n *Node) onClose(what string, f func() error) {
 	n.closers = append(n.closers, closer{what, f})
 }
 
-func (n *Node) fail(err error) {
-	select {
-	case n.failed <- err:
-	default:
-	}
+// runUntilClosed runs f on its own goroutine. When the node closes, it cancels f's context and waits for f.
+func (n *Node) runUntilClosed(what string, f func(context.Context)) {
+	ctx, stop := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	n.onClose(what, func() error { stop(); running.Wait(); return nil })
 }
 
-// Failed gives the error that a node cannot live with. It is to be shut down then.
+// fail reports an error that the node cannot continue with. Only the first one counts.
+func (n *Node) fail(err error) {
+	n.failOnce.Do(func() {
+		n.failed <- n.recordFault(err)
+		n.abortStart()
+	})
+}
+
+// Failed gives the error that a node cannot live with. It is to be shut down then. If the error matches ErrRestart, the
+// process should be restarted afterwards.
 func (n *Node) Failed() <-chan error { return n.failed }
 
 // Addr returns the address that clients connect to.
@@ -183,6 +200,7 @@ func (n *Node) stop(ctx context.Context) error {
 	if err := n.host.Drain(handover); err != nil {
 		n.log.Info("leadership was not handed over", "reason", err)
 	}
+	n.witness.publishFinal()
 	if errors.Is(drained, pgwire.ErrHangs) {
 		return drained // it may use what would be closed
 	}

@@ -18,11 +18,11 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// methodChecksums has the leader of a state machine compare its replicas; methodStopped asks a
-// node for replicas that have stopped. On the wire: append only.
+// methodChecksums has the leader of a state machine compare its replicas; methodProblems asks a
+// node for the problems of replicas that it knows of. On the wire: append only.
 const (
 	methodChecksums uint16 = 0x0302
-	methodStopped   uint16 = 0x0306
+	methodProblems  uint16 = 0x0306
 )
 
 const (
@@ -51,7 +51,8 @@ func (n *Node) handleChecksums(ctx context.Context, _ object.NodeID, req []byte)
 	if len(req) != 4 {
 		return nil, fmt.Errorf("request for checksums of %d bytes", len(req))
 	}
-	machine := n.host.Machine(object.MachineID(binary.BigEndian.Uint32(req)))
+	id := object.MachineID(binary.BigEndian.Uint32(req))
+	machine := n.host.Machine(id)
 	if machine == nil {
 		return nil, &cluster.NotLeader{}
 	}
@@ -64,12 +65,14 @@ func (n *Node) handleChecksums(ctx context.Context, _ object.NodeID, req []byte)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(n.followers(ctx, machine, own))
+	return json.Marshal(n.compareChecksums(ctx, id, own, followerChecksum))
 }
 
-// followers gathers what all replicas have computed at the index of own.
-func (n *Node) followers(ctx context.Context, machine *replication.Machine, own replication.Checksum) []replicaChecksum {
-	ctx, cancel := context.WithTimeout(ctx, followerChecksum)
+// compareChecksums gathers the checksums that all replicas of a state machine have computed at the index of the leader's
+// own, and records mismatches. It waits for followers up to the given time.
+func (n *Node) compareChecksums(ctx context.Context, id object.MachineID, own replication.Checksum, wait time.Duration) []replicaChecksum {
+	machine := n.host.Machine(id)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	replicas := machine.Status().Replicas
 	out := make([]replicaChecksum, len(replicas))
@@ -87,6 +90,7 @@ func (n *Node) followers(ctx context.Context, machine *replication.Machine, own 
 		})
 	}
 	asking.Wait()
+	n.recordMismatches(id, replicas, out)
 	return out
 }
 
@@ -95,52 +99,58 @@ func (n *Node) followers(ctx context.Context, machine *replication.Machine, own 
 func (m *monitor) Replicas(ctx context.Context) ([]status.Replica, error) {
 	all := m.node.cache.Catalog().Partitions
 	machines := make([][]status.Replica, len(all)+1)
-	var stopped []stoppedReplica
 	var asking sync.WaitGroup
-	asking.Go(func() {
-		stopped, _ = gather(ctx, m, methodStopped, m.node.stoppedReplicas, func(s *stoppedReplica, node object.NodeID) { s.Node = node })
-	})
 	asking.Go(func() { machines[0] = m.replicasOf(ctx, 0, m.node.nodes()) })
 	for i, p := range all {
 		asking.Go(func() { machines[i+1] = m.replicasOf(ctx, p.ID, p.Replicas) })
 	}
 	asking.Wait()
+	// This comes second, so that it includes the mismatches that were just found.
+	problems, _ := gather(ctx, m, methodProblems, m.node.replicaProblems, func(*replicaProblem, object.NodeID) {})
 	out := slices.Concat(machines...)
 	for i := range out {
 		group := object.OracleGroup
 		if out[i].Partition != 0 {
 			group, _ = m.node.group(out[i].Partition)
 		}
-		for _, s := range stopped {
-			if s.Node == out[i].Node && s.Group == group {
-				out[i].Error = s.Error
+		for _, p := range problems {
+			if p.Node == out[i].Node && p.Group == group && (p.Machine == nil || *p.Machine == out[i].Partition.Machine()) {
+				out[i].Error = p.Error
 			}
 		}
 	}
 	return out, ctx.Err()
 }
 
-// stoppedReplica is what methodStopped answers of each replica that has stopped.
-type stoppedReplica struct {
-	Node  object.NodeID  `json:"-"`
-	Group object.GroupID `json:"group"`
-	Error string         `json:"error"`
+// replicaProblem is an element of the answer to methodProblems.
+type replicaProblem struct {
+	Node    object.NodeID     `json:"node"` // that has the replica
+	Group   object.GroupID    `json:"group"`
+	Machine *object.MachineID `json:"machine,omitempty"` // nil if all state machines of the Raft group are affected
+	Error   string            `json:"error"`
 }
 
-// stoppedReplicas lists the replicas of this node that have stopped because of a failure.
-func (n *Node) stoppedReplicas() []stoppedReplica {
-	var out []stoppedReplica
+// replicaProblems lists this node's replicas that have stopped, and the replicas on any node that it has found, as their
+// leader, to differ from the others.
+func (n *Node) replicaProblems() []replicaProblem {
+	var out []replicaProblem
 	for _, g := range n.host.Groups() {
 		if err := g.Err(); err != nil {
 			line, _, _ := strings.Cut(err.Error(), "\n")
-			out = append(out, stoppedReplica{Group: g.ID(), Error: line})
+			out = append(out, replicaProblem{Node: n.cfg.Node, Group: g.ID(), Error: line})
+		}
+		for _, r := range g.Members() {
+			out = append(out, n.mismatches.of(g.ID(), r.Member)...)
+			if r.Conflict != nil {
+				out = append(out, replicaProblem{Node: r.Node, Group: g.ID(), Error: r.Conflict.Error()})
+			}
 		}
 	}
 	return out
 }
 
-func (n *Node) handleStopped(context.Context, object.NodeID, []byte) ([]byte, error) {
-	return json.Marshal(n.stoppedReplicas())
+func (n *Node) handleProblems(context.Context, object.NodeID, []byte) ([]byte, error) {
+	return json.Marshal(n.replicaProblems())
 }
 
 // replicasOf compares the replicas of one partition, or of the oracle (0). nodes are those that the catalog

@@ -28,6 +28,7 @@ const usage = `ssmr-server runs a node of ssmr, an object database that speaks t
   ssmr-server plugin            tools for authors of placement policies
   ssmr-server cert              certificates for nodes and users
   ssmr-server replace <node>    put an empty node in the place of one whose disk is lost
+  ssmr-server accept-data-loss  make a damaged data directory usable again by giving up the data that is lost
   ssmr-server quarantine        log entries that this node does not execute any more, as they ended it twice
   ssmr-server quarantine retry  have it try them again at its next start, after an upgrade
 
@@ -42,8 +43,20 @@ func main() {
 		keepMonitorAwake()
 		go shareProcessors(context.Background())
 	}
-	os.Exit(run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
+	code := run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr)
+	if code == exitRestart {
+		// A failed store cannot be closed, so only a new process image releases its files and goroutines.
+		program, err := os.Executable()
+		if err == nil {
+			err = syscall.Exec(program, os.Args, os.Environ())
+		}
+		fmt.Fprintln(os.Stderr, "ssmr-server: could not restart; start the node again:", err)
+	}
+	os.Exit(code)
 }
+
+// exitRestart is the exit code with which run asks for a restart of the process (EX_TEMPFAIL).
+const exitRestart = 75
 
 // run is main with its surroundings handed in; it returns the exit code.
 func run(args, environ []string, stdout, stderr io.Writer) int {
@@ -62,7 +75,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		return runPlugin(args, stdout, stderr)
 	case "cert":
 		return runCert(args, stdout, stderr)
-	case "", "config", "quarantine", "replace":
+	case "", "config", "quarantine", "replace", "accept-data-loss":
 	default:
 		fmt.Fprintf(stderr, "ssmr-server: unknown command %q; see ssmr-server help\n", command)
 		return 2
@@ -99,6 +112,12 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 			return 1
 		}
 		return 0
+	case command == "accept-data-loss":
+		if err := server.AcceptDataLoss(cfg, stdout); err != nil {
+			fmt.Fprintln(stderr, "ssmr-server:", err)
+			return 1
+		}
+		return 0
 	case command == "replace":
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 		defer stop()
@@ -108,7 +127,9 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		}
 		return 0
 	}
-	if err := serve(cfg, stdout, stderr); err != nil {
+	if err := serve(cfg, stdout, stderr); errors.Is(err, server.ErrRestart) {
+		return exitRestart
+	} else if err != nil {
 		fmt.Fprintln(stderr, "ssmr-server:", err)
 		return 1
 	}
@@ -163,6 +184,9 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 		log.Info("stopping", "grace", cfg.Timing.Drain.String())
 	case err := <-node.Failed():
 		shutdown(node, time.Second, log)
+		if len(signals) > 0 && errors.Is(err, server.ErrRestart) {
+			return nil // the operator has asked the node to stop meanwhile
+		}
 		return err
 	}
 	go func() {

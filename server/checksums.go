@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+)
+
+const (
+	// backgroundFollowerWait bounds how much longer than the leader a follower may take for a background checksum.
+	backgroundFollowerWait = time.Minute
+	// comparePauseFactor keeps comparisons below a tenth of the time, however large the database is.
+	comparePauseFactor = 10
+)
+
+// watchChecksums periodically compares the replicas of the state machines that this node leads, one at a time. Reading
+// all data also finds damaged blocks that no statement reads.
+func (n *Node) watchChecksums(context.Context) error {
+	if len(n.nodes()) == 1 {
+		return nil
+	}
+	n.runUntilClosed("comparison of replicas", func(ctx context.Context) {
+		for pause := n.cfg.Storage.CompareInterval; ; {
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+				return
+			}
+			started := time.Now()
+			n.compareInBackground(ctx, object.OracleMachine)
+			for _, p := range n.cache.Catalog().Partitions {
+				n.compareInBackground(ctx, p.ID.Machine())
+			}
+			pause = max(n.cfg.Storage.CompareInterval, comparePauseFactor*time.Since(started))
+		}
+	})
+	return nil
+}
+
+func (n *Node) compareInBackground(ctx context.Context, id object.MachineID) {
+	if machine := n.host.Machine(id); machine != nil && machine.IsLeader() {
+		if own, err := machine.TakeBackgroundChecksum(ctx); err == nil {
+			n.compareChecksums(ctx, id, own, backgroundFollowerWait)
+		}
+	}
+}
+
+// recordMismatches logs and remembers which replicas differ from the others. sums has one element for each replica.
+func (n *Node) recordMismatches(id object.MachineID, replicas []replication.Replica, sums []replicaChecksum) {
+	group := n.host.Machine(id).Group.ID()
+	for i, differs := range differingChecksums(sums) {
+		var problem *replicaProblem
+		if differs {
+			problem = &replicaProblem{
+				Node: sums[i].Node, Group: group, Machine: &id,
+				Error: fmt.Sprintf("checksum mismatch: the data differs from that of other replicas at log index %d", sums[i].Applied),
+			}
+			n.log.Error("checksum mismatch: a replica's data differs from that of other replicas",
+				"replica", sums[i].Node, "partition", uint32(id), "index", sums[i].Applied)
+		}
+		n.mismatches.set(mismatchKey{replicas[i].Member, id}, problem)
+	}
+}
+
+// differingChecksums reports, by position in the list, whether each known checksum differs from that of most replicas. If no
+// checksum has a majority, all differ. A checksum that cannot be compared with any other is omitted.
+func differingChecksums(sums []replicaChecksum) map[int]bool {
+	known, counts := 0, make(map[uint64]int)
+	for _, s := range sums {
+		if s.Known {
+			known++
+			counts[s.Hash]++
+		}
+	}
+	differs := make(map[int]bool)
+	for i, s := range sums {
+		if s.Known && known > 1 {
+			differs[i] = counts[s.Hash] <= known/2
+		}
+	}
+	return differs
+}
+
+// mismatches holds the replicas that differed from the others when this node last compared them.
+type mismatches struct {
+	mu    sync.Mutex // guards found
+	found map[mismatchKey]replicaProblem
+}
+
+type mismatchKey struct {
+	member  replication.MemberID
+	machine object.MachineID
+}
+
+// set records a mismatch, or clears it if problem is nil.
+func (m *mismatches) set(key mismatchKey, problem *replicaProblem) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if problem == nil {
+		delete(m.found, key)
+		return
+	}
+	if m.found == nil {
+		m.found = make(map[mismatchKey]replicaProblem)
+	}
+	m.found[key] = *problem
+}
+
+// of returns the mismatches of one member of a Raft group.
+func (m *mismatches) of(group object.GroupID, member replication.MemberID) (out []replicaProblem) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, problem := range m.found {
+		if key.member == member && problem.Group == group {
+			out = append(out, problem)
+		}
+	}
+	return out
+}

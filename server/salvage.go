@@ -1,0 +1,114 @@
+package server
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+const (
+	// salvageDir is the subdirectory in which AcceptDataLoss builds the new stores.
+	salvageDir = "salvage"
+	// forgottenStarts is added to the incarnation, which must exceed that of any start that the data directory has forgotten.
+	forgottenStarts = 1 << 16
+)
+
+// AcceptDataLoss lets a stopped node start again after it has refused to, and describes what is lost on out.
+//
+// If the node's stores are damaged or outdated, they are replaced by copies of the data that can still be read, and the node
+// votes again although it may have forgotten acknowledged writes. If the node holds writes that the cluster has lost, it will
+// give them up and rejoin. In both cases the old files are kept in a subdirectory.
+func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
+	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, identityFile+"*")); len(entries) == 0 {
+		return fmt.Errorf("%s is not the data directory of a node", cfg.DataDir)
+	}
+	d, err := openDataDir(cfg)
+	if err != nil {
+		return err
+	}
+	defer d.close()
+	sole := len(cfg.Cluster.Nodes) <= 1
+	switch fault := d.identity.Fault; {
+	case sole && len(d.identity.Founders) > 1:
+		return errors.New("the data directory belongs to a cluster of several nodes; run the command with that node's configuration")
+	case fault == nil && !sole:
+		return errors.New("this node has not found its data damaged or outdated, so there is no loss to accept")
+	case fault != nil && fault.Conflict:
+		fault.Accepted = true
+		fmt.Fprintf(out, "At its next start, the node will move its data to %s* and copy the cluster's data.\n", filepath.Join(d.path, savedPrefix))
+		return d.writeIdentity()
+	}
+
+	work := filepath.Join(d.path, salvageDir)
+	if err := os.RemoveAll(work); err != nil {
+		return err
+	}
+	if err := salvageStores(d, work, sole, out); err != nil {
+		return errors.Join(fmt.Errorf("could not salvage the data, and changed nothing: %w", err), os.RemoveAll(work))
+	}
+	saved, err := d.setAside(&dataFault{Time: time.Now().UTC(), Accepted: true, NextFolder: rand.Text()}, stateDir, logDir, attemptsFile)
+	for _, name := range []string{stateDir, logDir} {
+		if err == nil {
+			err = os.Rename(filepath.Join(work, name), filepath.Join(d.path, name))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	d.identity.Fault = nil
+	d.identity.Incarnation += forgottenStarts
+	if err := errors.Join(d.writeIdentity(), os.Remove(work)); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "The old files are in %s. Start the node, and check each table with ssmr.check_table.\n", saved)
+	return nil
+}
+
+// salvageStores builds consistent copies of both stores in the directory work.
+func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error) {
+	var cfg replication.ReconcileConfig
+	if sole {
+		cfg.SoleNode = d.identity.Node
+	}
+	for _, name := range []string{stateDir, logDir} {
+		opts := storage.Options{ForLog: name == logDir}
+		result, salvageErr := storage.Salvage(filepath.Join(d.path, name), filepath.Join(work, name), opts)
+		if salvageErr != nil {
+			return salvageErr
+		}
+		for _, damage := range result.Damage {
+			fmt.Fprintf(out, "%v.\n", damage)
+		}
+		store, openErr := storage.Open(filepath.Join(work, name), opts)
+		if openErr != nil {
+			return openErr
+		}
+		defer func() { err = errors.Join(err, store.Close()) }()
+		if opts.ForLog {
+			cfg.Log = store
+		} else {
+			cfg.State, cfg.StateHasGaps = store, result.Gaps
+		}
+	}
+	groups, err := replication.Reconcile(cfg)
+	if err != nil {
+		return err
+	} else if len(groups) == 0 {
+		return errors.New("neither store can be read")
+	}
+	for _, g := range groups {
+		fmt.Fprintf(out, "Raft group %d keeps the writes up to log entry %d. Any later writes are lost.\n", g.Group, g.LastIndex)
+		if g.StateHasGaps {
+			fmt.Fprintf(out, "Raft group %d may also lack older rows and index entries that were in the damaged blocks. Dump the data and load it into a new database.\n", g.Group)
+		}
+	}
+	return forgetStarts(cfg.Log)
+}

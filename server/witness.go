@@ -1,0 +1,309 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/cluster"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
+)
+
+// methodWitness exchanges positions between two nodes. On the wire: append only.
+const methodWitness uint16 = 0x030e
+
+const (
+	witnessInterval = 250 * time.Millisecond
+	// finalWitnessTimeout bounds how long a node that shuts down waits for its peers.
+	finalWitnessTimeout = 300 * time.Millisecond
+	keptStarts          = 256
+
+	// Names of the records in the log store.
+	startsRecord    = "starts"    // []position: the final position of each earlier start, oldest first
+	positionsRecord = "positions" // map[object.NodeID]position: this node's position, and the newest seen of each peer
+)
+
+// position is a point in the history of a node's log store.
+type position struct {
+	Folder      string `json:"folder"`      // identity.Folder
+	Incarnation uint64 `json:"incarnation"` // identity.Incarnation
+	// Token is drawn at each start. Two copies of a data directory count the same incarnations, but draw different tokens.
+	Token string `json:"token"`
+	// Progress grows during a start whenever the Raft logs have changed.
+	Progress uint64 `json:"progress"`
+}
+
+// witnessMessage is both the request and the reply of methodWitness.
+type witnessMessage struct {
+	// Seen is the newest position that the sender has stored for the receiver.
+	Seen position `json:"seen"`
+	// Own is the sender's position. It is sent only after the sender has checked the receiver's Seen, which it replaces.
+	Own *position `json:"own,omitempty"`
+}
+
+// witness detects that this node's data directory is an old copy. Every node stores its own position and tells its peers,
+// which store it too. If a peer has seen a position that is not in this node's history, the node has forgotten a part of it.
+//
+// Raft messages are exchanged with a peer only after that check has passed and the peer has stored the present start.
+type witness struct {
+	self      object.NodeID
+	peers     []object.NodeID
+	store     *storage.Store
+	transport *cluster.Transport
+	// outdated is called if a peer has seen a position that this node has forgotten. It returns nil to continue anyway.
+	outdated func(peer object.NodeID) error
+
+	host            atomic.Pointer[replication.Host] // nil until it is created
+	replicasStarted atomic.Bool
+	admitted        sync.Map // object.NodeID -> bool
+
+	mu        sync.Mutex // guards the fields below, and orders the writes of positionsRecord
+	starts    []position
+	positions map[object.NodeID]position
+	logsAt    uint64                     // logsVersion at the last change of Progress
+	told      map[object.NodeID]position // for each peer that was checked, its last Seen
+}
+
+// openWitness records this start, and checks the data directory against all peers that can be reached.
+func (n *Node) openWitness(ctx context.Context) error {
+	w := &witness{
+		self: n.cfg.Node, peers: slices.DeleteFunc(n.nodes(), func(node object.NodeID) bool { return node == n.cfg.Node }),
+		store: n.logs, transport: n.transport, outdated: n.outdated, told: make(map[object.NodeID]position),
+	}
+	if err := errors.Join(readRecord(w.store, startsRecord, &w.starts), readRecord(w.store, positionsRecord, &w.positions)); err != nil {
+		return asDamage(err)
+	}
+	if err := n.skipUsedIncarnations(w.positions[w.self].Incarnation); err != nil {
+		return err
+	}
+	if err := w.recordStart(position{Folder: n.dir.identity.Folder, Incarnation: n.dir.identity.Incarnation, Token: rand.Text()}); err != nil {
+		return err
+	}
+	n.witness = w
+	n.transport.HandleVital(methodWitness, w.handle)
+	w.exchangeWithAll(ctx, meetTimeout)
+	for _, peer := range w.peers {
+		n.runUntilClosed("witness", func(ctx context.Context) { w.keepTelling(ctx, peer) })
+	}
+	return ctx.Err()
+}
+
+// skipUsedIncarnations raises the incarnation if the identity file is older than the log store. Partitions would
+// otherwise take new commands for repetitions of old ones.
+func (n *Node) skipUsedIncarnations(used uint64) error {
+	n.formation.mu.Lock()
+	defer n.formation.mu.Unlock()
+	if n.dir.identity.Incarnation > used {
+		return nil
+	}
+	n.dir.identity.Incarnation = used + 1
+	return n.dir.writeIdentity()
+}
+
+// outdated fails the node, whose data directory a peer has shown to be an old copy. If the node has already caught up
+// with the leaders of all its Raft groups, copying their data would change nothing, and it continues.
+func (n *Node) outdated(peer object.NodeID) error {
+	err := fmt.Errorf("data directory %s is outdated: node %s has seen a newer state of it, so it was probably restored from a copy", n.dir.path, peer)
+	if w := n.witness; w.replicasStarted.Load() &&
+		!slices.ContainsFunc(w.host.Load().Groups(), func(g *replication.Group) bool { return !g.HasCaughtUp() }) {
+		n.log.Error("this node has voted with outdated data, so acknowledged writes may be lost; a node that still has them will stop and say so", "reason", err)
+		return nil
+	}
+	n.fail(damageError{err})
+	return err
+}
+
+func readRecord(store *storage.Store, name string, into any) error {
+	text, found, err := store.NodeRecord(name)
+	if err != nil || !found {
+		return err
+	}
+	if err := format.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("%w: record %q: %v", storage.ErrCorrupt, name, err)
+	}
+	return nil
+}
+
+func writeRecord(store *storage.Store, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return store.SetNodeRecord(name, text)
+}
+
+// forgetStarts erases a node's own history, so that no peer can show that it has forgotten something.
+func forgetStarts(store *storage.Store) error {
+	return errors.Join(writeRecord(store, startsRecord, []position{}), writeRecord(store, positionsRecord, map[object.NodeID]position{}))
+}
+
+// recordStart adds the previous start to the history, and stores the position of the present one.
+func (w *witness) recordStart(own position) error {
+	if previous, found := w.positions[w.self]; found {
+		w.starts = append(w.starts[max(len(w.starts)+1-keptStarts, 0):], previous)
+		if err := writeRecord(w.store, startsRecord, w.starts); err != nil {
+			return err
+		}
+	}
+	return w.storePosition(w.self, own)
+}
+
+// storePosition durably stores the position of this node or of a peer. The caller holds mu.
+func (w *witness) storePosition(node object.NodeID, p position) error {
+	if w.positions[node] == p {
+		return nil
+	}
+	next := map[object.NodeID]position{}
+	maps.Copy(next, w.positions)
+	next[node] = p
+	if err := writeRecord(w.store, positionsRecord, next); err != nil {
+		return err
+	}
+	w.positions = next
+	return nil
+}
+
+// hasForgotten reports whether a position that a peer has seen is missing from the history of the same data directory. The
+// history ends with the present position. A position from before the history cannot be judged, and is accepted.
+func hasForgotten(history []position, seen position) bool {
+	if seen.Folder != history[len(history)-1].Folder || seen.Incarnation < history[0].Incarnation {
+		return false
+	}
+	return !slices.ContainsFunc(history, func(p position) bool { return p.Token == seen.Token && p.Progress >= seen.Progress })
+}
+
+// logsVersion returns a number that changes when a Raft log or term of this node does.
+func (w *witness) logsVersion() (version uint64) {
+	if host := w.host.Load(); host != nil {
+		for _, g := range host.Groups() {
+			status := g.Status()
+			version += status.LastIndex + status.Role.Term<<32
+		}
+	}
+	return version
+}
+
+// message advances this node's position if its logs have changed, and returns the message for a peer. upToDate is true if
+// the peer already has that position.
+func (w *witness) message(peer object.NodeID) (m witnessMessage, upToDate bool, err error) {
+	version := w.logsVersion()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	own := w.positions[w.self]
+	if version != w.logsAt {
+		own.Progress++
+		if err := w.storePosition(w.self, own); err != nil {
+			return m, false, err
+		}
+		w.logsAt = version
+	}
+	m.Seen = w.positions[peer]
+	told, checked := w.told[peer]
+	if checked {
+		m.Own = &own
+	}
+	return m, told == own, nil
+}
+
+// receive checks this node's history against a peer's message, and stores the peer's position.
+func (w *witness) receive(peer object.NodeID, b []byte) error {
+	var m witnessMessage
+	if err := format.Unmarshal(b, &m); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	own := w.positions[w.self]
+	if _, checked := w.told[peer]; !checked && hasForgotten(append(slices.Clip(w.starts), own), m.Seen) {
+		if err := w.outdated(peer); err != nil {
+			return err
+		}
+	}
+	w.told[peer] = m.Seen
+	if m.Seen.Token == own.Token {
+		w.admitted.Store(peer, true)
+	}
+	if m.Own == nil {
+		return nil
+	}
+	return w.storePosition(peer, *m.Own)
+}
+
+func (w *witness) handle(_ context.Context, peer object.NodeID, b []byte) ([]byte, error) {
+	if err := w.receive(peer, b); err != nil {
+		return nil, err
+	}
+	reply, _, err := w.message(peer)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(reply)
+}
+
+// exchange brings a peer up to date. The first contact takes two calls, because the first one only fetches Seen.
+func (w *witness) exchange(ctx context.Context, peer object.NodeID, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		m, upToDate, err := w.message(peer)
+		if err != nil || upToDate {
+			return err
+		}
+		request, err := json.Marshal(m)
+		if err != nil {
+			return err
+		}
+		reply, err := w.transport.Call(ctx, peer, methodWitness, request)
+		if err != nil {
+			return err
+		}
+		if err := w.receive(peer, reply); err != nil || m.Own != nil {
+			return err
+		}
+	}
+}
+
+// exchangeWithAll ignores errors: a peer that cannot be reached is not admitted, and an outdated node has already failed.
+func (w *witness) exchangeWithAll(ctx context.Context, timeout time.Duration) {
+	var calls sync.WaitGroup
+	for _, peer := range w.peers {
+		calls.Go(func() { _ = w.exchange(ctx, peer, timeout) })
+	}
+	calls.Wait()
+}
+
+func (w *witness) keepTelling(ctx context.Context, peer object.NodeID) {
+	ticker := time.NewTicker(witnessInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			_ = w.exchange(ctx, peer, meetTimeout) // the next tick tries again
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// publishFinal exchanges the positions once more before the node stops.
+func (w *witness) publishFinal() { w.exchangeWithAll(context.Background(), finalWitnessTimeout) }
+
+var errNotAdmitted = errors.New("the nodes have not yet compared their histories")
+
+// admit is replication.Config.Admit.
+func (w *witness) admit(peer object.NodeID) error {
+	if _, admitted := w.admitted.Load(peer); !admitted {
+		return errNotAdmitted
+	}
+	return nil
+}
