@@ -34,6 +34,10 @@ var failures = []failure{
 	{name: "slow-disk", help: "fsync takes up to 200 ms", strike: slowDisk, hooks: true},
 	{name: "power", help: "the power of one node, or of all, fails: what is not synced is lost", strike: powerLost, hooks: true},
 	{name: "torn", help: "a stopped node's newest log file ends in rubbish, or early", strike: tornLog, several: true},
+	{name: "flip", help: "a byte is flipped in any file of a stopped node", strike: flipByte, several: true},
+	{name: "truncate", help: "any file of a stopped node is truncated", strike: truncateFile, several: true},
+	{name: "missing", help: "any file of a stopped node, or a whole store, is removed", strike: removeFile, several: true},
+	{name: "rollback", help: "a node's data directory, or a part of it, is replaced with an older copy", strike: rollBack, several: true},
 }
 
 // failureNamed finds a failure.
@@ -53,6 +57,7 @@ type strike struct {
 	stop   context.Context // ends with the run; what was begun is put right all the same
 	tables []table         // of the traffic
 	breath time.Duration   // the longest time between two failures
+	victim *node           // the only node whose files are damaged
 }
 
 // mostBreath is the longest time between two failures in a long run.
@@ -102,6 +107,7 @@ func namesOf(nodes []*node) string {
 // strikeAll has one failure after another happen until the run ends.
 func strikeAll(s *strike, chosen []failure) map[string]int {
 	counts := make(map[string]int)
+	s.victim = s.node()
 	for s.wait(s.breath/8, s.breath/2); s.stop.Err() == nil; s.wait(s.breath/4, s.breath) {
 		f := chosen[s.rnd.IntN(len(chosen))]
 		counts[f.name]++

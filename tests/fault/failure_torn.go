@@ -1,62 +1,37 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 )
 
-// tornLog kills a node and damages the end of the newest log file of one of its stores,
-// as a write that was under way when the power failed does. Where bytes are damaged that
-// an fsync had confirmed, the node has forgotten what it had acknowledged; of three
-// replicas one may do that if the two others have it. So those are waited for before
-// the node starts again, and the node before anything else happens. It may also refuse
-// to start, saying why: it is given its log back then.
+// tornLog damages the end of the newest write-ahead log of one of the victim's stores, as a write that is in flight during
+// a power failure does. The node cannot detect the loss of the final record, so the other replicas are current.
 func tornLog(s *strike) {
-	for _, n := range s.nodes {
-		n.recover()
-	}
-	if !s.level(nil) {
-		return
-	}
-	n := s.node()
 	store := "log"
 	if s.rnd.IntN(3) == 0 {
 		store = "state"
 	}
-	n.kill()
-	if file, err := n.newestLog(store); err != nil {
-		s.verdict.doubt("the log of %s: %v", n.Name, err)
-	} else if s.level(n) {
-		if err := s.damage(n, store, file); err != nil {
-			s.verdict.doubt("the log of %s: %v", n.Name, err)
+	s.damageVictim(false, func() error {
+		file, err := s.victim.newestLog(store)
+		if err != nil {
+			return err
 		}
-		n.start()
-		n.expect(true)
-		s.afterDamage(n, file)
-	}
-	n.recover()
-	s.level(nil)
-}
-
-// damage changes the end of a file, and keeps a copy.
-func (s *strike) damage(n *node, store, file string) error {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(file+".whole", content, 0o600); err != nil {
-		return err
-	}
-	content, what := tear(s.rnd, content)
-	s.announce("kill -9 %s, and the newest log file of its %s store %s", n.Name, store, what)
-	return os.WriteFile(file, content, 0o600)
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		content, what := tear(s.rnd, bytes.TrimRight(content, "\x00"))
+		s.announce("%s %s", file, what)
+		return os.WriteFile(file, content, 0o600)
+	})
 }
 
 // tear damages the end of a log.
@@ -76,29 +51,6 @@ func tear(rnd *rand.Rand, content []byte) (torn []byte, what string) {
 		return content, fmt.Sprintf("ends in %d bytes of zeros", n)
 	}
 	return append(content, rubbish...), fmt.Sprintf("has %d bytes of rubbish behind its end", len(rubbish))
-}
-
-// afterDamage waits until the node serves, or has refused to start for a reason that it
-// tells; then its log is made whole again.
-func (s *strike) afterDamage(n *node, file string) {
-	for deadline := time.Now().Add(readyLimit); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if n.alive() {
-			if n.serves() {
-				_ = os.Remove(file + ".whole")
-				return
-			}
-			continue
-		}
-		last := n.Log(1)
-		if strings.Contains(n.Log(30), "panic:") || !strings.HasPrefix(last, "ssmr-server:") {
-			s.verdict.add(violation{where: n.Name, what: "it ends without a clear line about its damaged log", text: n.Log(20)})
-		}
-		s.announce("%s refuses its damaged log: %s", n.Name, last)
-		if err := os.Rename(file+".whole", file); err != nil {
-			s.verdict.doubt("the log of %s: %v", n.Name, err)
-		}
-		return
-	}
 }
 
 // level waits until all replicas hold the same, but for those of a node that is down;
@@ -128,6 +80,7 @@ type replica struct {
 	Node      string
 	Applied   *int64
 	Checksum  *string
+	Error     string
 }
 
 // replicas has all replicas compared.
@@ -137,7 +90,7 @@ func replicas(ctx context.Context, n *node) ([]replica, error) {
 		return nil, err
 	}
 	defer conn.Close(ctx)
-	rows, err := conn.Query(ctx, "SELECT partition, node, applied, checksum FROM ssmr.replicas")
+	rows, err := conn.Query(ctx, "SELECT partition, node, applied, checksum, coalesce(error, '') FROM ssmr.replicas")
 	if err != nil {
 		return nil, err
 	}

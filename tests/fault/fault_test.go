@@ -66,6 +66,7 @@ func TestFailures(t *testing.T) {
 		{"processes", "kill,pause,terminate,restart,oracle,step,clock"},
 		{"network", "netsplit,slow-net,pause,kill"},
 		{"disks", "disk-full,fsync,slow-disk,power,torn"},
+		{"damage", "flip,truncate,missing,rollback"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			hold(t, mix(t, program, *duration, "-traffic", "all", "-clients", "2", "-failure", c.failures, "-moves", "-policies", "-schema", "-indexes"))

@@ -1,0 +1,214 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// The failures in this file damage the data directory of a stopped node. All of them hit the same node during a run,
+// because damage can stay unnoticed for a long time, and three replicas do not tolerate two damaged ones.
+
+// repairLimit bounds how long a damaged node may take until it votes again.
+const repairLimit = 2 * time.Minute
+
+// flipByte flips a byte in any file.
+func flipByte(s *strike) {
+	s.damageFile(func(path string, content []byte, offset int) (string, error) {
+		content[offset] ^= 0x55
+		return fmt.Sprintf("has a flipped byte at offset %d", offset), os.WriteFile(path, content, 0o600)
+	})
+}
+
+// truncateFile cuts off the end of any file.
+func truncateFile(s *strike) {
+	s.damageFile(func(path string, _ []byte, offset int) (string, error) {
+		return fmt.Sprintf("is truncated at offset %d", offset), os.Truncate(path, int64(offset))
+	})
+}
+
+// removeFile removes any file, or sometimes a whole store.
+func removeFile(s *strike) {
+	s.damageFile(func(path string, _ []byte, _ int) (string, error) {
+		if dir := filepath.Dir(path); dir != s.victim.Dir && s.rnd.IntN(6) == 0 {
+			return "is missing, with its directory", os.RemoveAll(dir)
+		}
+		return "is missing", os.Remove(path)
+	})
+}
+
+// damageFile applies damage to a random file of the victim, at an offset at which the node can detect it.
+func (s *strike) damageFile(damage func(path string, content []byte, offset int) (what string, err error)) {
+	s.damageVictim(s.rnd.IntN(2) == 0, func() error {
+		path, err := s.randomFile()
+		if err != nil {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		used := syncedBytes(path, content)
+		if used == 0 {
+			s.announce("%s is missing", path)
+			return os.Remove(path)
+		}
+		what, err := damage(path, content, s.rnd.IntN(used))
+		s.announce("%s %s", path, what)
+		return err
+	})
+}
+
+// randomFile chooses a file of the victim. Half of the time it is a file that is certain to hold data.
+func (s *strike) randomFile() (string, error) {
+	patterns := []string{"log/*", "state/*", "ssmr.json*", "attempts", "statistics/*"}
+	if s.rnd.IntN(2) == 0 {
+		patterns = []string{"log/*.log", "log/*.sst", "state/*.log", "state/*.sst"}
+	}
+	var paths []string
+	for _, pattern := range patterns {
+		found, _ := filepath.Glob(filepath.Join(s.victim.Dir, pattern))
+		paths = append(paths, found...)
+	}
+	if len(paths) == 0 {
+		return "", fmt.Errorf("%s has no files", s.victim.Dir)
+	}
+	return paths[s.rnd.IntN(len(paths))], nil
+}
+
+// syncedBytes returns the length of the part of a file in which damage differs from a torn write. The failure "torn"
+// damages the rest.
+func syncedBytes(path string, content []byte) int {
+	points, _ := os.ReadFile(filepath.Join(filepath.Dir(path), "SYNCPOINTS"))
+	if _, rest, found := bytes.Cut(points, []byte(filepath.Base(path))); found && len(rest) >= 8 {
+		return min(int(binary.BigEndian.Uint64(rest)), len(content))
+	}
+	return len(content)
+}
+
+// rollBack replaces the victim's data directory, or a part of it, with an older copy.
+func rollBack(s *strike) {
+	if !s.awaitRepaired() {
+		return
+	}
+	n := s.victim
+	// The peers always notice that a restart is missing from the copy. They may not notice that the last moment of a running
+	// process is missing, so a copy of a running node is restored only while the other replicas are current.
+	running := s.rnd.IntN(2) == 0
+	if running {
+		n.Stop()
+	} else {
+		n.kill()
+	}
+	old := n.Dir + ".old"
+	defer os.RemoveAll(old)
+	err := os.CopyFS(old, storedFiles{os.DirFS(n.Dir)})
+	n.recover()
+	if err != nil {
+		s.verdict.doubt("could not copy the data directory of %s: %v", n.Name, err)
+		return
+	}
+	s.wait(100*time.Millisecond, 2*time.Second)
+	s.damageVictim(!running, func() error {
+		if directoryID(old) != directoryID(n.Dir) {
+			return nil // the node has repaired earlier damage meanwhile, and the cluster would reject the copy for good
+		}
+		part := [...]string{"", "", "", "log", "state", "ssmr.json"}[s.rnd.IntN(6)]
+		s.announce("%s is rolled back to a copy (taken while it was running: %t)", filepath.Join(n.Dir, part), running)
+		return errors.Join(os.RemoveAll(filepath.Join(n.Dir, part)), os.Rename(filepath.Join(old, part), filepath.Join(n.Dir, part)))
+	})
+}
+
+// storedFiles hides the sockets of a data directory, which cannot be copied, and the files of earlier repairs.
+type storedFiles struct{ fs.FS }
+
+// ReadDir implements fs.ReadDirFS.
+func (f storedFiles) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(f.FS, name)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		repaired, _ := filepath.Match("damaged-*", e.Name())
+		return repaired || e.Type()&fs.ModeSocket != 0
+	}), err
+}
+
+// directoryID returns the lines of the identity file that change when the node repairs itself.
+func directoryID(dir string) (id string) {
+	text, _ := os.ReadFile(filepath.Join(dir, "ssmr.json"))
+	for line := range bytes.Lines(text) {
+		if bytes.Contains(line, []byte(`folder"`)) {
+			id += string(line)
+		}
+	}
+	return id
+}
+
+// damageVictim stops the victim, calls damage, starts the victim again and waits until it is repaired.
+//
+// If tempting is true, it first arranges the situation in which a vote of the victim would lose writes: a second node is
+// behind, and all nodes that are current stay down while those two run. Otherwise the other replicas are current.
+func (s *strike) damageVictim(tempting bool, damage func() error) {
+	if !s.awaitRepaired() {
+		return
+	}
+	n := s.victim
+	others := slices.DeleteFunc(slices.Clone(s.nodes), func(other *node) bool { return other == n })
+	s.rnd.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	behind, current := others[:len(s.nodes)/2], others[len(s.nodes)/2:]
+	if tempting {
+		s.announce("kill -9 %s, and later all others; %s will start first, with damaged %s", namesOf(behind), namesOf(behind), n.Name)
+		for _, other := range behind {
+			other.kill()
+		}
+		s.wait(2*time.Second, 4*time.Second)
+		for _, other := range current {
+			other.kill()
+		}
+	}
+	if !tempting && s.rnd.IntN(3) == 0 {
+		n.terminate()
+	} else {
+		n.kill()
+	}
+	if tempting || s.level(n) {
+		if err := damage(); err != nil {
+			s.verdict.doubt("could not damage %s: %v", n.Name, err)
+		}
+	}
+	n.start()
+	if tempting {
+		for _, other := range behind {
+			other.start()
+		}
+		s.wait(3*time.Second, 5*time.Second) // long enough for an election
+		for _, other := range current {
+			other.start()
+		}
+	}
+	s.awaitRepaired()
+}
+
+// awaitRepaired waits until all nodes serve, and all replicas vote and hold the same data.
+func (s *strike) awaitRepaired() bool {
+	var found []replica
+	var err error
+	for _, n := range s.nodes {
+		n.recover()
+	}
+	for deadline := time.Now().Add(repairLimit); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		found, err = replicas(ctx, s.victim)
+		cancel()
+		if err == nil && complete(found) && !slices.ContainsFunc(found, func(r replica) bool { return r.Error != "" }) {
+			return true
+		}
+	}
+	s.verdict.add(violation{where: s.victim.Name, what: fmt.Sprintf("the replicas are not repaired within %s: %v %+v", repairLimit, err, found), text: s.victim.Log(25)})
+	return false
+}
