@@ -1,9 +1,11 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -59,6 +61,9 @@ func TestDataDirRefusals(t *testing.T) {
 	refused(testConfig(t, "--data-dir", dir, "--cluster-name", "other"), `belongs to cluster "ssmr"`)
 
 	identity := filepath.Join(dir, identityFile)
+	if err := os.Remove(filepath.Join(dir, identityCopyFile)); err != nil {
+		t.Fatal(err)
+	}
 	for content, want := range map[string]string{
 		`{"format": 999, "unknown": true}`:                             fmt.Sprintf("has format version 999, of a newer ssmr-server; this server requires format version %d", format.Version),
 		`{"format": 3, "unknown": true}`:                               fmt.Sprintf("has format version 3, of an older ssmr-server; this server requires format version %d", format.Version),
@@ -77,4 +82,31 @@ func TestDataDirRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(testConfig(t, "--data-dir", foreign), "not empty")
+}
+
+// TestIdentityIsRestoredFromItsCopy damages each byte of the identity file in a way that often leaves valid JSON.
+func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
+	d, err := openDataDir(testConfig(t, "--data-dir", t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.close()
+	want, path := d.identity, filepath.Join(d.path, identityFile)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := testConfig(t)
+	for i := range text {
+		text[i] ^= 1
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		text[i] ^= 1
+		d.identity, d.identityDamage = identity{}, nil
+		err := d.readIdentity(cfg)
+		if d.identity.Checksum = 0; !errors.As(err, new(*format.VersionError)) && (!reflect.DeepEqual(d.identity, want) || d.identityDamage == nil) {
+			t.Errorf("byte %d: got %+v, %v", i, d.identity, err)
+		}
+	}
 }

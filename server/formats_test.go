@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -19,17 +20,26 @@ func TestFormats(t *testing.T) {
 	g.Constants("server methods", formattest.Names{
 		"meet": methodMeet, "group traffic": methodGroupTraffic, "members": methodMembers, "replace": methodReplace,
 		"alive": methodAlive, "policies": methodPolicies, "counters": methodCounters, "checksums": methodChecksums,
-		"stopped": methodStopped, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
-		"table locks": methodTableLocks,
+		"replica problems": methodProblems, "activity": methodActivity, "signal": methodSignal, "claim tables": methodClaimTables,
+		"table locks": methodTableLocks, "witness": methodWitness,
 	})
-	g.Constants("files of the data directory", formattest.Names{"identity": identityFile, "lock": lockFile, "attempts": attemptsFile})
+	g.Constants("files of the data directory", formattest.Names{
+		"identity": identityFile, "copy of the identity": identityCopyFile, "lock": lockFile, "attempts": attemptsFile,
+		"state": stateDir, "log": logDir, "statistics": statisticsDir,
+	})
+	g.Constants("records of the log store", formattest.Names{"starts": startsRecord, "positions": positionsRecord})
 	formattest.JSON[identity](g, "ssmr.json")
+	sum, err := formattest.Fill[identity](g).computeChecksum()
+	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
+	formattest.JSON[[]position](g, "earlier starts")
+	formattest.JSON[map[object.NodeID]position](g, "positions of the nodes")
+	formattest.JSON[witnessMessage](g, "witness message")
 	formattest.JSON[introduction](g, "introduction")
 	formattest.JSON[[]groupMembers](g, "members of Raft groups")
 	formattest.JSON[replaceRequest](g, "replace request")
 	formattest.JSON[Replacement](g, "replace reply")
 	formattest.JSON[[]replicaChecksum](g, "replica checksums")
-	formattest.JSON[[]stoppedReplica](g, "stopped replicas")
+	formattest.JSON[[]replicaProblem](g, "replica problems")
 	formattest.JSON[signal](g, "signal to a session")
 	formattest.JSON[[]pgcatalog.Activity](g, "session activity")
 	formattest.JSON[[]status.Counter](g, "counters of a node")

@@ -164,7 +164,7 @@ func (g *Group) Checksum(ctx context.Context, node object.NodeID, index uint64) 
 	if node == g.host.self {
 		return g.ownChecksum(ctx, index)
 	}
-	answer, err := g.host.cfg.Network.Call(ctx, node, methodChecksum, appendU64(startMessage(g.id, 8), index))
+	answer, err := g.host.cfg.Network.Call(ctx, node, methodChecksum, encodeNumber(g.id, index))
 	if err != nil {
 		return Checksum{}, err
 	}
@@ -198,7 +198,7 @@ func (g *Group) handleChecksum(ctx context.Context, b []byte) ([]byte, error) {
 	sum, err := g.ownChecksum(ctx, index)
 	switch {
 	case err == nil:
-		return appendU64([]byte{1}, sum.Index, sum.Hash, sum.Keys, sum.Bytes), nil
+		return encodeChecksumReply(sum), nil
 	case errors.Is(err, ErrNoChecksum):
 		return []byte{0}, nil
 	}

@@ -269,16 +269,9 @@ func (a *asker) run() {
 // send returns nil where there is no answer. A node that is slow to answer costs
 // the reads that wait a moment, and then a while passes before it is asked again.
 func (a *asker) send(groups []object.GroupID, granting bool) []byte {
-	request := make([]byte, 1, 1+4*len(groups))
-	if granting {
-		request[0] = 1
-	}
-	for _, g := range groups {
-		request = binary.BigEndian.AppendUint32(request, uint32(g))
-	}
 	ctx, cancel := context.WithTimeout(a.h.ctx, a.h.cfg.Timing.Heartbeat/2)
 	defer cancel()
-	answer, err := a.h.cfg.Network.Call(ctx, a.node, methodIndexes, request)
+	answer, err := a.h.cfg.Network.Call(ctx, a.node, methodIndexes, encodeIndexesRequest(groups, granting))
 	if err != nil || len(answer) != 8*len(groups) {
 		a.down.failed(a.h.cfg.Clock)
 		return nil

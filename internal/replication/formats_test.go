@@ -20,11 +20,15 @@ import (
 
 func TestFormatOfTheLog(t *testing.T) {
 	g := formattest.Open(t, "raft-log")
-	g.Constants("log entry kinds", formattest.Names{"commands": entryCommands, "checksum": entryChecksum, "compressed": entryCompressed})
+	g.Constants("log entry kinds", formattest.Names{
+		"commands": entryCommands, "checksum": entryChecksum, "compressed": entryCompressed, "background checksum": entryBackgroundChecksum,
+	})
 	g.Constants("key prefixes of the log", formattest.Names{"entry": keyLog, "stable": keyStable, "snapshot": keySnapshot})
 	g.Constants("Raft group and machine of the oracle", formattest.Names{"group": object.OracleGroup, "machine": object.OracleMachine})
 	g.Bytes("key of a log entry", logKey(0x0102))
 	g.Bytes("key of the applied index", keyApplied)
+	g.Bytes("key of the term history", keyTerms)
+	g.Bytes("key of the received index", keyReceived)
 	g.Bytes("member id", []byte(MemberID("node").Successor("DIRECTORY")))
 
 	log := formattest.Fill[raft.Log](g)
@@ -40,7 +44,8 @@ func TestFormatOfTheLog(t *testing.T) {
 		return commands, err
 	}
 	formattest.Binary(g, "commands of a log entry", formattest.Fill[[]Addressed](g), encode, decode)
-	formattest.Binary(g, "checksum entry", object.MachineID(300), formattest.Appender(appendChecksumEntry), decodeChecksum)
+	formattest.Binary(g, "checksum entry", object.MachineID(300),
+		func(id object.MachineID) []byte { return appendChecksumEntry(nil, entryChecksum, id) }, decodeChecksum)
 	// A compressor may choose other bytes for the same input, so only decoding is fixed.
 	if got, err := decode([]byte("\x03\x0d\x14\x01\x01\x01\x07\x08a\x0d\x01")); err != nil || len(got) != 1 || string(got[0].Command) != "aaaaaaaa" {
 		t.Errorf("a compressed entry decodes to %v, %v", got, err)
@@ -64,6 +69,7 @@ func TestFormatOfTheLog(t *testing.T) {
 		if err = errors.Join(err, s.begin(entry)); err != nil {
 			t.Fatal(err)
 		}
+		s.setApplied(entry - 1)
 	}
 	file, err := os.ReadFile(path)
 	if err != nil {
@@ -77,6 +83,7 @@ func TestFormatOfRaftMessages(t *testing.T) {
 	g.Constants("Raft methods", formattest.Names{
 		"append": methodAppend, "vote": methodVote, "pre vote": methodPreVote, "install": methodInstall,
 		"timeout now": methodTimeoutNow, "checksum": methodChecksum, "indexes": methodIndexes,
+		"committed": methodCommitted, "conflict": methodConflict,
 	})
 	g.Constants("Raft streams and flags", formattest.Names{"state stream": streamState, "follower lease bit": uint64(grantBit)})
 	const group = 0x01020304
@@ -136,6 +143,10 @@ func TestFormatOfRaftMessages(t *testing.T) {
 			r, _, err := decodeInstall("a", b[4:])
 			return r, err
 		})
+	formattest.Binary(g, "newest committed entry", formattest.Fill[entryID](g), formattest.Appender(appendEntryID), decodeEntryID)
+	g.Bytes("request with a term or an index", encodeNumber(group, 0x0506))
+	g.Bytes("request for the leader's indexes", encodeIndexesRequest([]object.GroupID{group, 5}, true))
+	g.Bytes("checksum reply", encodeChecksumReply(formattest.Fill[Checksum](g)))
 	formattest.Binary(g, "snapshot token", formattest.Fill[token](g), token.encode, decodeToken)
 	g.Bytes("message between replaced members", address(appendU64(startMessage(group, 8), 5), "a@2.A", "b@3.B"))
 }
@@ -156,6 +167,7 @@ func TestFormatOfStateTransfer(t *testing.T) {
 	defer batch.Close()
 	batch.Set([]byte("key"), []byte("value"))
 	batch.SetMeta(keyApplied, appendU64(nil, 0x0102, 3))
+	(&applier{batch: batch, index: 0x0101, term: 2}).endTerm()
 	if err := batch.Commit(storage.NoSync); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +185,7 @@ func TestFormatOfStateTransfer(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.Bytes("state transfer", stream)
-	sum, err := hashSnapshot(t.Context(), snap, 0x0102)
+	sum, err := hashSnapshot(t.Context(), snap, 0x0102, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func fetchState(g *Group, t token, into *storage.Replacement) (uint64, error) {
 	defer stop()
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(streamTimeout))
-	if _, err := conn.Write(appendU64(startMessage(g.id, 8), t.index)); err != nil {
+	if _, err := conn.Write(encodeNumber(g.id, t.index)); err != nil {
 		return 0, err
 	}
 	g.log.Info("fetching the state", "from", t.node, "index", t.index)

@@ -257,7 +257,7 @@ func (t *transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.T
 		return raft.ErrNotLeader
 	}
 	resp.RPCHeader = header(MemberID(id))
-	_, err := t.call(id, methodTimeoutNow, t.timing.Election, appendU64(startMessage(t.group, 8), term))
+	_, err := t.call(id, methodTimeoutNow, t.timing.Election, encodeNumber(t.group, term))
 	return err
 }
 

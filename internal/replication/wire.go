@@ -112,6 +112,24 @@ func startMessage(group object.GroupID, size int) []byte {
 	return binary.BigEndian.AppendUint32(make([]byte, 0, 4+size), uint32(group))
 }
 
+// encodeNumber encodes a request that consists of one number: the term of TimeoutNow, or the index of a checksum or of a
+// state transfer.
+func encodeNumber(group object.GroupID, n uint64) []byte { return appendU64(startMessage(group, 8), n) }
+
+// encodeIndexesRequest encodes the request of methodIndexes. The reply has 8 bytes for each group.
+func encodeIndexesRequest(groups []object.GroupID, granting bool) []byte {
+	b := append(make([]byte, 0, 1+4*len(groups)), flag(granting, 1))
+	for _, g := range groups {
+		b = binary.BigEndian.AppendUint32(b, uint32(g))
+	}
+	return b
+}
+
+// encodeChecksumReply encodes the reply of methodChecksum. A replica that has no checksum replies with a zero byte instead.
+func encodeChecksumReply(sum Checksum) []byte {
+	return appendU64([]byte{1}, sum.Index, sum.Hash, sum.Keys, sum.Bytes)
+}
+
 // encodeAppend encodes an AppendEntries request. It holds no more entries than fit
 // into limit bytes, but at least one, and cuts the request's list to those: raft
 // goes on from what was sent.
