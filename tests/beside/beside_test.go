@@ -119,20 +119,38 @@ func typeNumber(oid uint32) uint32 {
 // equal rows, types, tags and SQLSTATEs. Rows are compared in their order, so the
 // files order them where it matters.
 func TestSameAsPostgres(t *testing.T) {
-	if !harness.HavePostgres() {
-		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
-	}
 	files, err := filepath.Glob("testdata/*.sql")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no statements: %v", err)
+	}
+	compareFiles(t, files, "")
+}
+
+// TestSerializableAsPostgres repeats the files that are mainly about transactions at SERIALIZABLE. Statements take
+// another path at that level, because their reads are tracked.
+func TestSerializableAsPostgres(t *testing.T) {
+	var files []string
+	for _, name := range []string{
+		"constraints", "current_of", "cursors_and_writes", "deferrable", "deferred_savepoints", "definitions", "empty_global_indexes",
+		"foreign_keys", "groups", "indexes", "primary_keys", "read_only", "scroll_cursors", "temporary_tables", "transactions", "with_changes",
+	} {
+		files = append(files, filepath.Join("testdata", name+".sql"))
+	}
+	compareFiles(t, files, "&default_transaction_isolation=serializable")
+}
+
+// compareFiles executes files on both systems. parameters is appended to both connection strings.
+func compareFiles(t *testing.T, files []string, parameters string) {
+	if !harness.HavePostgres() {
+		t.Skip("no PostgreSQL server is installed to compare with (Debian: postgresql)")
 	}
 	cluster := harness.Start(t, 1)
 	pg := harness.StartPostgres(t, 1)
 	total := 0
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			ours := dial(t, cluster.Nodes[0].DSN())
-			theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", pg))
+			ours := dial(t, cluster.Nodes[0].DSN()+parameters)
+			theirs := dial(t, fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", pg)+parameters)
 			for _, sql := range statements(t, file) {
 				total++
 				for range executions(sql) {

@@ -33,7 +33,7 @@ func TestGreedySessions(t *testing.T) {
 		"SELECT length('" + strings.Repeat("x", 20<<20) + "')",
 		"SELECT 1 /*" + strings.Repeat("x", 30<<20) + "*/",
 		"PREPARE p%d AS SELECT 1 FROM victim WHERE id IN (" + numbers + "1)",
-		"BEGIN; UPDATE victim SET v = repeat('y', 20000)",
+		"BEGIN ISOLATION LEVEL SERIALIZABLE; UPDATE victim SET v = repeat('y', 20000)",
 		"BEGIN; DECLARE c%d CURSOR FOR SELECT * FROM victim ORDER BY v, id; FETCH 1 FROM c%[1]d",
 		"SET work_mem = '1GB'; SELECT DISTINCT g::text FROM generate_series(1, 1000000) g",
 		"SELECT g, repeat('x', 100000) FROM generate_series(1, 2000) g",
