@@ -51,8 +51,11 @@ var keys = []key{
 	{"database", "", "name of the first database, which clients have to connect to; empty: it goes by every name that no other one has", "a name, or empty",
 		func(c *Config, raw any) error { return setOptionalText(&c.Database, raw) },
 		func(c *Config) string { return strconv.Quote(c.Database) }},
-	{"isolation", "read committed", "isolation level of transactions that ask for none", "read committed, serializable, repeatable read or read uncommitted",
+	{"isolation", "read committed", `default isolation level: "read committed", "repeatable read" or "serializable"`, "read committed, serializable, repeatable read or read uncommitted",
 		func(c *Config, raw any) error {
+			if s, ok := raw.(string); ok {
+				raw = strings.ToLower(s) // as in SQL
+			}
 			return setChoice(&c.Isolation, raw, "read committed", "serializable", "repeatable read", "read uncommitted")
 		},
 		func(c *Config) string { return c.Isolation }},
