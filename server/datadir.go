@@ -74,7 +74,8 @@ func (d *dataDir) readIdentityFile(name string) (id identity, err error) {
 		return id, fmt.Errorf("data directory: %w", err)
 	}
 	if version := format.PeekVersion(text, "format"); version != 0 && version != format.Version {
-		return id, &format.VersionError{Subject: "data directory " + d.path, Version: version}
+		return id, fmt.Errorf("%w. Use the ssmr-server that wrote the directory; to change versions, run pg_dump against it and load the dump into a new data directory",
+			&format.VersionError{Subject: "data directory " + d.path, Version: version})
 	}
 	if err := format.Unmarshal(text, &id); err != nil {
 		return id, fmt.Errorf("data directory %s: %s is damaged: %w", d.path, name, err)
@@ -158,7 +159,7 @@ func lockDir(path string) (*os.File, error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data folder %s is in use by another ssmr-server", path)
+			return nil, fmt.Errorf("data directory %s is in use by another ssmr-server; stop that server first", path)
 		}
 		return nil, fmt.Errorf("data folder %s: lock: %w", path, err)
 	}
@@ -201,8 +202,8 @@ func isFolderError(err error) bool { return errors.As(err, new(*folderError)) }
 // errReplaced says that another folder has taken the place of this one, for good: what the cluster has
 // acknowledged since is not in it.
 func errReplaced(path string, node object.NodeID) error {
-	return &folderError{fmt.Sprintf("data folder %s has been replaced by another one of node %q and cannot come back; "+
-		"start the node with that one, or, if that is gone, with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
+	return &folderError{fmt.Sprintf("data directory %s has been replaced by another one, in a repair or replacement of node %q, and cannot be used again; "+
+		"start the node with its newest data directory, or start it with an empty directory and run \"ssmr-server replace %s\"", path, node, node)}
 }
 
 // claim takes an empty folder for this node; a folder that holds other
@@ -214,7 +215,8 @@ func (d *dataDir) claim(own identity) error {
 	}
 	for _, e := range entries {
 		if e.Name() != lockFile {
-			return fmt.Errorf("data folder %s is not empty and is not of an ssmr-server (it holds %s)", d.path, e.Name())
+			return fmt.Errorf("data directory %s is not empty (it contains %q), but has no %s; it is not an ssmr data directory, or that file and its copy were deleted",
+				d.path, e.Name(), identityFile)
 		}
 	}
 	own.Folder = rand.Text()

@@ -61,15 +61,15 @@ func resolvePorts(cfg *configs.Config) (p ports, err error) {
 func (p ports) risks(rules auth.Rules, certificates bool) (risks []string) {
 	for i := range rules {
 		if r := &rules[i]; p.sql.exposed() && r.TrustsStrangers() {
-			risks = append(risks, fmt.Sprintf("clients of other machines need no password (key \"access\", rule %q)", r.Text))
+			risks = append(risks, fmt.Sprintf("clients on other machines need no password (change \"trust\" to \"scram-sha-256\" in rule %q of key \"access\")", r.Text))
 		}
 	}
 	if p.cluster.exposed() && !certificates {
 		risks = append(risks, fmt.Sprintf("the %s listens on %s without certificates, so anyone who reaches it can read and change all data"+
-			" (keys \"tls\"; ssmr-server cert creates certificates)", p.cluster.name, p.cluster.address))
+			" (create certificates with \"ssmr-server cert\" and set --tls-dir)", p.cluster.name, p.cluster.address))
 	}
 	if p.debug.exposed() {
-		risks = append(risks, fmt.Sprintf("the %s is %s, so other machines can profile the process without authentication", p.debug.name, p.debug.address))
+		risks = append(risks, fmt.Sprintf("the %s is %s, so other machines can profile the process without authentication (use a loopback address)", p.debug.name, p.debug.address))
 	}
 	return risks
 }
@@ -82,7 +82,7 @@ func (n *Node) checkExposure(context.Context) (err error) {
 	}
 	risks := n.ports.risks(n.cfg.Access, n.certs != nil)
 	if len(risks) > 0 && !n.cfg.Insecure {
-		return fmt.Errorf("%s; use --insecure to start this node anyway", strings.Join(risks, "; "))
+		return fmt.Errorf("%s; to accept this risk instead, use --insecure", strings.Join(risks, "; "))
 	}
 	for _, r := range risks {
 		n.log.Warn("insecure: " + r)

@@ -139,7 +139,8 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 			err = errors.New(r.Refused)
 		}
 		if err != nil && time.Since(logged) > rejoinLogs {
-			n.log.Warn("cannot rejoin yet; start the other nodes, or see \"ssmr-server accept-data-loss\" if a majority of them is lost", "reason", err)
+			n.log.Warn("cannot rejoin until a majority of the cluster is running and undamaged; start all undamaged nodes, "+
+				"and if they are too few, stop one damaged node and run \"ssmr-server accept-data-loss\" on it", "last_error", err)
 			logged = time.Now()
 		}
 		select {
@@ -155,7 +156,6 @@ func (n *Node) rejoinAfterFault(ctx context.Context) error {
 	n.log.Info("the cluster has accepted this node as a new member; its old files can be deleted when they are no longer needed", "old_files", kept)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rejoining = false
 	return n.dir.writeIdentity()
 }
 

@@ -73,7 +73,7 @@ type formation struct {
 	replaced  func(error)       // is told that this node has been replaced
 
 	mu        sync.Mutex // guards what follows, and dir.identity
-	rejoining bool       // see introduction.Rejoining
+	rejoining bool       // this start began with a repair; see introduction.Rejoining
 	met       map[object.NodeID]introduction
 	misfits   map[object.NodeID]string // why nodes do not fit, as was logged
 }
@@ -92,7 +92,7 @@ func (f *formation) introduce() introduction {
 	return introduction{
 		Version: format.Version, Node: f.cfg.Node, Folder: id.Folder, Formed: id.Formed, Founders: maps.Clone(id.Founders),
 		Partitions: f.cfg.Partitions, Nodes: nodeAddresses(f.cfg), Release: Version(), Started: f.started,
-		Members: maps.Clone(id.Members), Rejoining: f.rejoining,
+		Members: maps.Clone(id.Members), Rejoining: f.rejoining && !id.Formed,
 	}
 }
 
@@ -106,8 +106,10 @@ func (f *formation) meet(_ context.Context, from object.NodeID, req []byte) ([]b
 		f.logMisfit(from, err)
 		return nil, err
 	}
-	other.Members = nil                                      // who has been replaced is learnt from nodes that were asked, and not from whoever calls
-	if err := f.remember(from, other); !isFolderError(err) { // that is for form to say
+	// A new member may call before this node has learned of the replacement. That is not worth a warning.
+	successor := other.Members[from].Generation() > max(f.members()[from].Generation(), 1)
+	other.Members = nil                                                    // who has been replaced is learnt from nodes that were asked, and not from whoever calls
+	if err := f.remember(from, other); !isFolderError(err) && !successor { // form reports a folderError
 		f.logMisfit(from, err)
 	}
 	return json.Marshal(f.introduce())
@@ -121,7 +123,7 @@ func (f *formation) logMisfit(from object.NodeID, err error) {
 		delete(f.misfits, from)
 	} else if f.misfits[from] != err.Error() {
 		f.misfits[from] = err.Error()
-		f.log.Warn("a node does not fit into this cluster", "node", from, "reason", err)
+		f.log.Warn("peer cannot take part in the cluster", "peer", from, "reason", err)
 	}
 }
 
@@ -145,9 +147,9 @@ func (f *formation) remember(from object.NodeID, other introduction) error {
 	case other.Rejoining && own.folder(from) != other.Folder:
 		return fmt.Errorf("the data of node %q is damaged or outdated; it will rejoin as a new member", from)
 	case own.Formed && own.folder(from) != other.Folder && !other.Formed:
-		return fmt.Errorf("node %q came with an empty data folder; if the one that it had is lost for good, run \"ssmr-server replace %s\"", from, from)
+		return fmt.Errorf("node %q has an empty data directory; if its previous one is permanently lost, run \"ssmr-server replace %s\"", from, from)
 	case own.Formed && own.folder(from) != other.Folder:
-		return fmt.Errorf("node %q came with another data folder than the one that the cluster knows it by", from)
+		return fmt.Errorf("node %q has a different data directory than the cluster expects; see that node's log", from)
 	case !maps.Equal(other.Nodes, nodeAddresses(f.cfg)):
 		return fmt.Errorf("nodes are configured differently: %q says cluster.nodes are %v, here they are %v", from, other.Nodes, nodeAddresses(f.cfg))
 	case !own.Formed && !other.Formed && other.Partitions != f.cfg.Partitions:
@@ -273,7 +275,7 @@ func (f *formation) join(other introduction) error {
 	if generation := own.member(f.cfg.Node).Generation(); generation > 1 {
 		// The partitions know how often the one before had started, and refuse what is older.
 		own.Incarnation += generation << 32
-		f.log.Info("this node is in the place of a lost one now", "member", own.member(f.cfg.Node))
+		f.log.Info("this node has joined as a new member and is copying the data", "member", own.member(f.cfg.Node))
 	}
 	return f.dir.writeIdentity()
 }

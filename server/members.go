@@ -243,7 +243,7 @@ func (n *Node) replace(ctx context.Context, oracle *replication.Group, node obje
 			now.Leaderless, node)
 	}
 	next := current.Successor(other.Folder)
-	n.log.Info("an empty node comes into the place of a lost one", "member", next, "lost", current)
+	n.log.Info("replacing a member whose data is lost or damaged", "member", next, "previous", current)
 	if _, err := oracle.Replace(ctx, next); err != nil {
 		return nil, err
 	}

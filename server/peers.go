@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -83,6 +84,7 @@ type peerLog struct {
 	gone    bool                         // as was logged
 	met     bool                         // since this node has started
 	leading map[object.GroupID]time.Time // since when this node leads groups that the peer is in
+	last    map[object.GroupID]time.Time // the contacts of the previous call to replicas
 	silent  []object.GroupID             // replicas that were logged as silent
 }
 
@@ -111,7 +113,8 @@ func (p *peerLog) replicas(now time.Time, contacts map[object.GroupID]time.Time)
 	}
 	var silent, lost, found []object.GroupID
 	for g, contact := range contacts {
-		if _, known := p.leading[g]; !known {
+		// The time of contact goes back if a new member has replaced the replica. Its silence counts from now.
+		if _, known := p.leading[g]; !known || contact.Before(p.last[g]) {
 			p.leading[g] = now
 		}
 		for _, since := range []time.Time{p.leading[g], p.back} {
@@ -130,7 +133,7 @@ func (p *peerLog) replicas(now time.Time, contacts map[object.GroupID]time.Time)
 			found = append(found, g)
 		}
 	}
-	p.silent = silent
+	p.silent, p.last = silent, maps.Clone(contacts)
 	if len(lost) > 0 {
 		slices.Sort(lost)
 		p.log.Warn("replicas do not answer, though their node does", "groups", lost)

@@ -37,6 +37,10 @@ func TestPeerLog(t *testing.T) {
 		}
 		return strings.Join(messages, "\n")
 	}
+	replace := func(g object.GroupID) string {
+		heard[g] = time.Time{}
+		return pass(3, true, g)
+	}
 	for i, step := range []struct {
 		got, want string
 	}{
@@ -48,6 +52,8 @@ func TestPeerLog(t *testing.T) {
 		{pass(20, true, 2, 3), `WARN msg="replicas do not answer, though their node does" groups="[2 3]"`},
 		{pass(20, true, 3), `INFO msg="replicas answer again" groups=[2]`},
 		{pass(20, true), `INFO msg="replicas answer again" groups=[3]`},
+		{replace(1), ""},
+		{pass(20, true, 1), `WARN msg="replicas do not answer, though their node does" groups=[1]`},
 	} {
 		if step.got != step.want {
 			t.Errorf("step %d: got\n%s\nwant\n%s", i, step.got, step.want)

@@ -167,7 +167,7 @@ func (m *monitor) replicasOf(ctx context.Context, p object.PartitionID, nodes []
 			Partition: p, Node: node, Leads: r.Leads, Known: r.Known, Applied: r.Applied, Checksum: r.Hash, Bytes: int64(r.Bytes),
 		}
 		if r.Learns {
-			out[i].Error = "replaces a lost one, and is being brought up to date"
+			out[i].Error = "copying data from the leader; does not vote yet"
 		}
 	}
 	slices.SortFunc(out, func(a, b status.Replica) int { return cmp.Compare(a.Node, b.Node) })

@@ -28,7 +28,7 @@ const (
 // give them up and rejoin. In both cases the old files are kept in a subdirectory.
 func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if entries, _ := filepath.Glob(filepath.Join(cfg.DataDir, identityFile+"*")); len(entries) == 0 {
-		return fmt.Errorf("%s is not the data directory of a node", cfg.DataDir)
+		return fmt.Errorf("%s is not the data directory of a node, because it has no %s; give the node's --config or --data-dir", cfg.DataDir, identityFile)
 	}
 	d, err := openDataDir(cfg)
 	if err != nil {
@@ -68,7 +68,7 @@ func AcceptDataLoss(cfg *configs.Config, out io.Writer) error {
 	if err := errors.Join(d.writeIdentity(), os.Remove(work)); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "The old files are in %s. Start the node, and check each table with ssmr.check_table.\n", saved)
+	fmt.Fprintf(out, "The old files are in %s.\nStart the node, and run SELECT * FROM ssmr.check_table('name') for each table. It returns no rows if the table is consistent.\n", saved)
 	return nil
 }
 
@@ -78,6 +78,7 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 	if sole {
 		cfg.SoleNode = d.identity.Node
 	}
+	damaged := make(map[string]bool)
 	for _, name := range []string{stateDir, logDir} {
 		opts := storage.Options{ForLog: name == logDir}
 		result, salvageErr := storage.Salvage(filepath.Join(d.path, name), filepath.Join(work, name), opts)
@@ -86,6 +87,7 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 		}
 		for _, damage := range result.Damage {
 			fmt.Fprintf(out, "%v.\n", damage)
+			damaged[name] = true
 		}
 		store, openErr := storage.Open(filepath.Join(work, name), opts)
 		if openErr != nil {
@@ -98,6 +100,9 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 			cfg.State, cfg.StateHasGaps = store, result.Gaps
 		}
 	}
+	if len(damaged) == 0 {
+		fmt.Fprintln(out, "No file is damaged.")
+	}
 	groups, err := replication.Reconcile(cfg)
 	if err != nil {
 		return err
@@ -105,7 +110,14 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 		return errors.New("neither store can be read")
 	}
 	for _, g := range groups {
-		fmt.Fprintf(out, "Raft group %d keeps the writes up to log entry %d. Any later writes are lost.\n", g.Group, g.LastIndex)
+		switch {
+		case !sole:
+			fmt.Fprintf(out, "Raft group %d keeps the writes up to log entry %d. Any later writes are lost, unless another running node has them.\n", g.Group, g.LastIndex)
+		case damaged[logDir] || !g.LogKept || g.StateHasGaps:
+			fmt.Fprintf(out, "Raft group %d keeps the writes up to log entry %d. Any later writes are lost.\n", g.Group, g.LastIndex)
+		default:
+			fmt.Fprintf(out, "Raft group %d has lost no writes.\n", g.Group)
+		}
 		if g.StateHasGaps {
 			fmt.Fprintf(out, "Raft group %d may also lack older rows and index entries that were in the damaged blocks. Dump the data and load it into a new database.\n", g.Group)
 		}

@@ -27,6 +27,8 @@ type Reconciled struct {
 	Group object.GroupID
 	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost.
 	LastIndex uint64
+	// LogKept is true if the log continues the state, so that none of its newest entries were discarded.
+	LogKept bool
 	// StateHasGaps is true if keys may be missing from the group's state, because the log could not rebuild it.
 	StateHasGaps bool
 }
@@ -93,6 +95,7 @@ func reconcileGroup(cfg ReconcileConfig, group object.GroupID) (result Reconcile
 		kept = runs[i]
 	}
 	result.LastIndex = max(base, kept.last)
+	result.LogKept = len(runs) > 0 && kept == runs[len(runs)-1]
 	b := logSpace.NewWriteBatch()
 	defer b.Close()
 	b.DeleteRange([]byte{keyLog}, logKey(kept.first))

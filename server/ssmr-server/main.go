@@ -28,7 +28,7 @@ const usage = `ssmr-server runs a node of ssmr, an object database that speaks t
   ssmr-server plugin            tools for authors of placement policies
   ssmr-server cert              certificates for nodes and users
   ssmr-server replace <node>    put an empty node in the place of one whose disk is lost
-  ssmr-server accept-data-loss  make a damaged data directory usable again by giving up the data that is lost
+  ssmr-server accept-data-loss  salvage the readable data of a damaged node; see ssmr-server accept-data-loss --help
   ssmr-server quarantine        log entries that this node does not execute any more, as they ended it twice
   ssmr-server quarantine retry  have it try them again at its next start, after an upgrade
 
@@ -36,6 +36,19 @@ Each flag is also an environment variable (--data-dir is SSMR_DATA_DIR) and a ke
 of the YAML file that --config names (limits: {connections: ...} is
 --limits-connections). Flags go before the environment, and that before the file.
 
+`
+
+const acceptDataLossUsage = `Usage: ssmr-server accept-data-loss [flags]
+
+Lets a node with damaged or outdated data start again. Acknowledged writes may be lost.
+Use it only if the node's log or error message names it: a single damaged node in a
+cluster of three or more repairs itself, and a backup may contain more data.
+
+Stop the node first, and give the flags or the --config file that it runs with.
+The command copies the readable data into new stores and prints what is lost. It needs
+free space for that copy. The old files are kept in the subdirectory saved-<time>.
+
+See "A disk is damaged" in docs/operations.md.
 `
 
 func main() {
@@ -94,6 +107,9 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	}
 	cfg, err := configs.Load(args, environ)
 	switch {
+	case errors.Is(err, configs.ErrHelp) && command == "accept-data-loss":
+		fmt.Fprint(stdout, acceptDataLossUsage)
+		return 0
 	case errors.Is(err, configs.ErrHelp):
 		printUsage(stdout)
 		return 0

@@ -47,6 +47,8 @@ func TestCommandsThatPrint(t *testing.T) {
 		{[]string{"help"}, []string{"ssmr-server config", "--data-dir", "--limits-connections", "127.0.0.1:5433"}},
 		{[]string{"--help"}, []string{"ssmr-server config", "--data-dir"}},
 		{[]string{"config", "--help"}, []string{"--data-dir"}},
+		{[]string{"accept-data-loss", "--help"}, []string{"Stop the node first"}},
+		{[]string{"config", "--isolation", "REPEATABLE READ"}, []string{"isolation: repeatable read"}},
 		{[]string{"config"}, []string{"node: n1\n", "partitions: 4", "heartbeat: 700ms"}},
 		{[]string{"config", "--partitions", "7", "--timing-drain=1m"}, []string{"partitions: 7\n", "drain: 1m0s"}},
 	} {

@@ -105,10 +105,11 @@ func acceptDataLoss(t *testing.T, n *harness.Node) (string, error) {
 	return string(out), err
 }
 
-func mustAcceptDataLoss(t *testing.T, n *harness.Node) {
+// mustAcceptDataLoss expects the command to succeed and to print the text.
+func mustAcceptDataLoss(t *testing.T, n *harness.Node, text string) {
 	t.Helper()
-	if _, err := acceptDataLoss(t, n); err != nil {
-		t.Fatal(err)
+	if out, err := acceptDataLoss(t, n); err != nil || !strings.Contains(out, text) {
+		t.Fatalf("error %v, want none and the output %q", err, text)
 	}
 }
 
@@ -172,6 +173,9 @@ func TestDamagedNodeDoesNotVote(t *testing.T) {
 			n1.Start()
 			awaitRepair(t, n3)
 			wantRows(t, 50, n1, n2, n3)
+			if log := n1.Log(100) + n2.Log(100); strings.Contains(log, "ssmr-server replace") || strings.Contains(log, "different data directory") {
+				t.Errorf("the peers report the repair as a wrong data directory:\n%s", log)
+			}
 			n1.Kill()
 			insertMarks(t, n3, 50, 51) // n3 is needed for a majority
 		})
@@ -229,7 +233,7 @@ func TestUnwitnessedRollback(t *testing.T) {
 		t.Error("ssmr.replicas does not show the conflict")
 	}
 	insertMarks(t, n3, 20, 21)
-	mustAcceptDataLoss(t, n1)
+	mustAcceptDataLoss(t, n1, "copy the cluster's data")
 	n1.Start()
 	awaitRepair(t, n1)
 	wantRows(t, 11, n1, n2, n3)
@@ -258,7 +262,7 @@ func TestTwoDamagedNodes(t *testing.T) {
 	if code := n2.Terminate(); code != 0 {
 		t.Errorf("exit code %d after SIGTERM", code)
 	}
-	mustAcceptDataLoss(t, n2)
+	mustAcceptDataLoss(t, n2, "unless another running node has them")
 	n2.Start()
 	awaitRepair(t, n3)
 	wantRows(t, 50, n1, n2, n3) // n1 had all writes
@@ -277,10 +281,17 @@ func TestDamagedSingleNode(t *testing.T) {
 		n.Kill()
 		flip(t, n, "log/*.log", mark(30))
 		wantRefusal(t, n, refusal)
-		mustAcceptDataLoss(t, n)
+		mustAcceptDataLoss(t, n, "Any later writes are lost.")
 		n.Start()
 		wantRows(t, 30, n)
 		insertMarks(t, n, 30, 31)
+	})
+	t.Run("no damage", func(t *testing.T) {
+		n := start(t)
+		n.Kill()
+		mustAcceptDataLoss(t, n, "No file is damaged.\nRaft group 0 has lost no writes.")
+		n.Start()
+		wantRows(t, 50, n)
 	})
 	t.Run("file is restored", func(t *testing.T) {
 		n := start(t)
@@ -309,7 +320,7 @@ func TestDamagedSingleNode(t *testing.T) {
 			}
 		}
 		wantRefusal(t, n, refusal)
-		mustAcceptDataLoss(t, n)
+		mustAcceptDataLoss(t, n, "has lost no writes")
 		n.Start()
 		wantRows(t, 5000, n)
 	})
@@ -320,7 +331,7 @@ func TestDamagedSingleNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantRefusal(t, n, "/log is damaged: .* is missing.*accept-data-loss")
-		mustAcceptDataLoss(t, n)
+		mustAcceptDataLoss(t, n, "Any later writes are lost.")
 		n.Start()
 		wantRows(t, 50, n)
 	})

@@ -152,7 +152,7 @@ func replaceOneOf(t *testing.T, nodes int) {
 	for deadline := time.Now().Add(startLimit); driver == nil; time.Sleep(time.Millisecond) {
 		ended := len(done) > 0 // before the logs are looked at
 		for _, n := range cluster.Nodes[:nodes-1] {
-			if strings.Contains(n.Log(100), "an empty node comes into the place") {
+			if strings.Contains(n.Log(100), "replacing a member whose data is lost") {
 				driver = n
 			}
 		}
