@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,6 +153,23 @@ func (in *inspection) checkFile(name string, fileNumber uint32, gapIsDamage bool
 		in.live[name] = syncPoint
 	}
 	return scan.end, nil
+}
+
+// tableProblem matches the errors with which Pebble refuses to open a store whose table file is missing or has the wrong
+// size. Pebble does not mark them as corruption.
+var tableProblem = regexp.MustCompile(`L\d+: (\d+): (?:object size mismatch \(.*\): (\d+) \(disk\)|file \d+ .* unknown to the objstorage provider)`)
+
+// tableDamage converts such an error to a *DamageError, and returns any other error unchanged.
+func (s *Store) tableDamage(err error) error {
+	match := tableProblem.FindStringSubmatch(err.Error())
+	if match == nil {
+		return err
+	}
+	path := s.opts.FS.PathJoin(s.dir, match[1]+tableSuffix)
+	if size, err := strconv.ParseInt(match[2], 10, 64); err == nil {
+		return &DamageError{path, size, "the file ends here, which is not the size that the manifest records"}
+	}
+	return &DamageError{path, -1, "the file is missing"}
 }
 
 // tableFileReader verifies the checksum of each block that is read from a table file.

@@ -143,10 +143,10 @@ func TestDamageIsNeverSilent(t *testing.T) {
 				for what, damaged := range fileFaults(content, rnd) {
 					what = fmt.Sprintf("log store %t, killed %t: %s %s", forLog, disk == killed, name, what)
 					disk := disk.Copy()
-					if damaged == nil {
-						_ = disk.FS().Remove("dir/" + name)
-					} else {
+					if damaged != nil {
 						write(t, disk, "dir/"+name, damaged)
+					} else if err := disk.RemoveFile("dir/" + name); err != nil {
+						t.Fatal(err)
 					}
 					numbers, err := readNumbers(t, "dir", damageOptions(disk.Copy(), forLog))
 					if err == nil && len(numbers) < minKeys || err != nil && !errors.Is(err, storage.ErrCorrupt) {

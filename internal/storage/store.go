@@ -123,8 +123,9 @@ func (s *Store) openFiles() error {
 	}
 	if s.db, err = s.openPebble(); err != nil {
 		_ = s.points.close()
+		return s.tableDamage(err)
 	}
-	return err
+	return nil
 }
 
 // openPebble opens the database; a fatal error inside is returned, not fatal.
@@ -200,7 +201,7 @@ func classify(err error) error {
 	switch {
 	case errors.As(err, &damage):
 		return damage
-	case pebble.IsCorruptionError(err), strings.Contains(err.Error(), "object size mismatch"): // a truncated table file
+	case pebble.IsCorruptionError(err):
 		return fmt.Errorf("%w: %v", ErrCorrupt, err)
 	case errors.Is(err, pebble.ErrClosed):
 		return ErrClosed

@@ -163,6 +163,15 @@ func (d *Disk) WriteFile(path string, content []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+// RemoveFile durably removes a file.
+func (d *Disk) RemoveFile(path string) error {
+	dir, err := d.mem.OpenDir(d.mem.PathDir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.mem.Remove(path), dir.Sync(), dir.Close())
+}
+
 // Damage flips bits in the middle of a file.
 func (d *Disk) Damage(path string) error {
 	content, err := d.ReadFile(path)
