@@ -303,6 +303,6 @@ func (b *Binder) RowCondition(t *catalog.Table, c *ast.Condition) (*catalog.Cond
 	expr.Columns(x, used)
 	n.tables[0].Used = slices.Sorted(maps.Keys(used))
 	out.Names = n.tables
-	out.Parts, out.Uses, err = n.cut(c.Text, c.Position()-1)
+	out.Parts, out.Uses, err = n.cut(b.Context, c.Text, c.Position()-1)
 	return out, err
 }

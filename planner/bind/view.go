@@ -1,11 +1,7 @@
 package bind
 
 import (
-	"regexp"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/datum"
@@ -199,7 +195,7 @@ func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
 			return
 		}
 		if _, ok := snap.RelationName(object.OID(v.Int())); ok {
-			n.noteName(l, catalog.NameUse{Text: catalog.QuoteLiteral(l.Text), Class: object.OID(v.Int())})
+			n.noteName(l, catalog.NameUse{Class: object.OID(v.Int())})
 		}
 	}
 	return n
@@ -244,79 +240,6 @@ func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
 	n.edits = append(n.edits, edit{at: ref.Position(), star: names})
 }
 
-// cut makes the text of a view's query what is kept of it. It begins at offset characters.
-func (n *naming) cut(text string, offset int) (parts []string, uses []catalog.NameUse, err error) {
-	slices.SortStableFunc(n.edits, func(a, b edit) int { return a.at - b.at })
-	source, done, part := []rune(text), 0, ""
-	for _, e := range n.edits {
-		at := e.at - 1 - offset
-		if at < done {
-			continue // it was bound twice
-		}
-		if e.use.Class != 0 && !e.use.InFrom {
-			if end := at + utf8.RuneCountInString(e.use.Text); end <= len(source) && string(source[at:end]) == e.use.Text { // in plain quotes
-				parts, uses, part, done = append(parts, part+string(source[done:at])), append(uses, e.use), "", end
-			}
-			continue
-		}
-		part += string(source[done:at])
-		end := at + len("TABLE")
-		short := e.star != nil && end < len(source) && tableWord.MatchString(string(source[at:end+1]))
-		if !short {
-			end = nameEnd(source, at, e.star != nil)
-		}
-		if end < len(source) && source[end] == '&' {
-			return nil, nil, pgerror.NotSupported("a name with escapes in a view").At(e.at)
-		}
-		switch {
-		case short:
-			part += "SELECT " + strings.Join(e.star, ", ") + " FROM"
-		case len(e.star) > 0: // the parentheses of (t).* stay around the first column
-			first := e.star[0] + strings.Repeat(")", closing(source[at:end]))
-			part += strings.Join(append([]string{first}, e.star[1:]...), ", ")
-		case e.star == nil:
-			e.use.Text = string(source[at:end])
-			parts, uses, part = append(parts, part), append(uses, e.use), ""
-		}
-		done = end
-	}
-	return append(parts, part+string(source[done:])), uses, nil
-}
-
-// tableWord begins TABLE t, which has no star in its text.
-var tableWord = regexp.MustCompile(`^(?i:table)[\s"/-]`)
-
-// closing counts the closing parentheses behind a name.
-func closing(s []rune) int {
-	text := string(s)
-	return strings.Count(text[strings.LastIndexByte(text, '"')+1:], ")")
-}
-
-// nameEnd is where a name with dots ends that begins at a place; with star, the star behind it.
-func nameEnd(s []rune, at int, star bool) int {
-	for i := at; ; i++ {
-		switch {
-		case i == len(s):
-			return i
-		case s[i] == '"':
-			for i++; i < len(s) && s[i] != '"'; i++ {
-			}
-		case star && s[i] == '*':
-			return i + 1
-		case star, s[i] == '.', s[i] == '_', s[i] == '$', s[i] >= '0' && s[i] <= '9', s[i] >= 'a' && s[i] <= 'z', s[i] >= 'A' && s[i] <= 'Z', s[i] >= 0x80:
-		default: // blanks may stand around a dot
-			next := i
-			for next < len(s) && unicode.IsSpace(s[next]) {
-				next++
-			}
-			if next == i || next == len(s) || s[next] != '.' && s[i-1] != '.' {
-				return i
-			}
-			i = next - 1
-		}
-	}
-}
-
 // ViewQuery binds the query that makes a relation, and has a view keep it. The columns have the names that
 // are given.
 func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
@@ -343,7 +266,7 @@ func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset 
 			v.Zone = f.Location.String()
 		}
 	}
-	if v.Text, v.Uses, err = n.cut(text, offset); err != nil {
+	if v.Text, v.Uses, err = n.cut(b.Context, text, offset); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(n.edits, func(e edit) bool { return e.star != nil }) {
@@ -360,7 +283,7 @@ func (b *Binder) checkStars(v *catalog.View) error {
 		_, err = again.definition(s, &naming{tables: v.Names})
 	}
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
-		return pgerror.NotSupported("this * in a view").WithHint("Name the columns.")
+		return errStar()
 	}
 	return Unplaced(err)
 }

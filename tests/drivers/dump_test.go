@@ -38,6 +38,30 @@ func TestDump(t *testing.T) {
 	run("dropdb", "dumped")
 }
 
+// TestDumpOfHostileDefinitions checks that the text of a view or a policy cannot smuggle statements into the script that
+// a superuser restores.
+func TestDumpOfHostileDefinitions(t *testing.T) {
+	run := runner(t)
+	run("createdb", "hostile")
+	run("createdb", "victim")
+	run("psql", "-Xq", "-d", "hostile", "-c", `
+		CREATE TABLE t (id int PRIMARY KEY, list int[], dbname int);
+		CREATE TYPE label AS ENUM ('\', '; CREATE TABLE public.planted (); --');
+		CREATE POLICY comment ON t USING (EXISTS (SELECT o /* )); CREATE TABLE public.planted (); -- */ .* FROM t o));
+		CREATE POLICY slice ON t USING (cardinality(list[1:DBNAME]) IN (SELECT 1));
+		CREATE VIEW slice AS SELECT list[1:DBNAME] AS a, list[1:"dbname"] AS b FROM"t"x;
+		CREATE VIEW literal AS SELECT "label"'\' AS a, '; CREATE TABLE public.planted (); --' AS b;
+		ALTER TYPE label RENAME TO e`)
+	script := filepath.Join(t.TempDir(), "hostile.sql")
+	run("pg_dump", "-f", script, "hostile")
+	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "victim", "-f", script)
+	if want, got := run("pg_dump", "hostile"), run("pg_dump", "victim"); got != want {
+		t.Errorf("the dump of the restored database differs:\n%s\nwas\n%s", got, want)
+	}
+	run("dropdb", "hostile")
+	run("dropdb", "victim")
+}
+
 // TestDumpOfOtherVersions does the same with other versions of pg_dump and pg_restore. Since 17 these set a parameter that
 // PostgreSQL 15 does not have, so they restore into ssmr alone.
 func TestDumpOfOtherVersions(t *testing.T) {
