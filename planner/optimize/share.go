@@ -19,6 +19,7 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 	share := 1.0
 	var tried []expr.Expr
 	var list []expr.Expr
+	var bounds []sides // by column
 	for _, c := range conds {
 		list = append(list, conjuncts(c.Expr)...)
 	}
@@ -31,6 +32,17 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 			share *= equalShare(env, s, column, values, x, known)
 		} else if known {
 			tried = append(tried, x)
+		} else if column, side := bounded(x); side != 0 && column >= 0 && column < len(s.Columns) && s.Columns[column].Unknown {
+			if bounds == nil {
+				bounds = make([]sides, len(s.Columns))
+			}
+			switch before := bounds[column]; {
+			case before == 0:
+				share *= plan.Passes(x)
+			case before == bothSides&^side:
+				share *= rangeShare / plan.Passes(x)
+			}
+			bounds[column] |= side
 		} else {
 			share *= plan.Passes(x)
 		}
@@ -56,6 +68,47 @@ func (p *Planner) share(t *logical.Table, s *statistics.Table, conds []condition
 		}
 	}
 	return share * min(pass/rows, 1)
+}
+
+// rangeShare is the assumed share of the rows between a lower and an upper bound on a column whose values are not
+// available, as under row security. Such ranges tend to be narrow. PostgreSQL assumes the same.
+const rangeShare = 0.005
+
+// sides is a set of the ends of a range.
+type sides uint8
+
+const (
+	lowerSide sides = 1 << iota
+	upperSide
+	bothSides = lowerSide | upperSide
+)
+
+// bounded returns the column that x compares with a value, and the side on which that bounds it. The side is 0 if x is
+// no such inequality.
+func bounded(x expr.Expr) (column int, side sides) {
+	call, ok := x.(*expr.Call)
+	if !ok || len(call.Args) != 2 {
+		return 0, 0
+	}
+	switch call.Op {
+	case ">", ">=":
+		side = lowerSide
+	case "<", "<=":
+		side = upperSide
+	default:
+		return 0, 0
+	}
+	left, right := call.Args[0], call.Args[1]
+	if !expr.HasColumns(left) {
+		left, right, side = right, left, bothSides&^side
+	}
+	if cast, ok := left.(*expr.Cast); ok {
+		left = cast.Arg
+	}
+	if c, ok := left.(*expr.Column); ok && !expr.HasColumns(right) {
+		return c.Index, side
+	}
+	return 0, 0
 }
 
 // onRow is a condition over the columns of one table, by position. It is known where a row of the sample decides it.

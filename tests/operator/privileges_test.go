@@ -176,6 +176,20 @@ func TestEstimatesIgnoreHiddenValues(t *testing.T) {
 	}
 }
 
+// TestRangesUnderRowSecurity checks that a join on a narrow range uses an index even though the values are withheld.
+func TestRangesUnderRowSecurity(t *testing.T) {
+	t.Parallel()
+	s := newRoleSession(t, harness.Start(t, 1).Nodes[0])
+	s.run("postgres", "CREATE ROLE reader", "CREATE TABLE head (id int PRIMARY KEY, day int)", "CREATE TABLE line (id int PRIMARY KEY, head int)",
+		"CREATE INDEX line_head ON line (head)", "INSERT INTO head SELECT i, i FROM generate_series(1, 20000) i", "INSERT INTO line TABLE head", "ANALYZE head, line",
+		"ALTER TABLE head ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON head USING (true)", "GRANT SELECT ON head, line TO reader")
+	for _, condition := range []string{"day BETWEEN 10 AND 30", "10 < day AND day < 30"} {
+		if plan := s.expect("reader", "", "EXPLAIN SELECT * FROM head JOIN line ON line.head = head.id WHERE "+condition); !strings.Contains(plan, "line_head") {
+			t.Errorf("%s: the join does not use the index:\n%s", condition, plan)
+		}
+	}
+}
+
 // TestJoiningPlacementGroups tries every way for a table to get into the placement groups of another role's table.
 func TestJoiningPlacementGroups(t *testing.T) {
 	t.Parallel()
