@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
+	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // hasPrivilege serves has_table_privilege and its like: their arguments are a role, which may be
@@ -46,26 +47,48 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 	return datum.NewBool(has), err
 }
 
-// fixedPrivilege is the only privilege on a kind of object for which there is no GRANT. Every role has it.
+// fixedPrivilege is the only privilege on a kind of object for which there is no GRANT.
 type fixedPrivilege struct {
 	name   string
-	lookup datum.Type // resolves the names of the objects
+	public bool // every role has it; otherwise only superusers do
+	// find reports whether an object has the given OID or name. It fails if none has the name.
+	find func(*pgcatalog.Source, datum.Datum) (bool, error)
 }
 
 // withoutGrants lists the functions that ask about such objects.
 var withoutGrants = map[string]fixedPrivilege{
-	"has_type_privilege":     {"USAGE", datum.RegType},
-	"has_function_privilege": {"EXECUTE", datum.RegProcedure},
+	"has_type_privilege":       {"USAGE", true, findAs(datum.RegType)},
+	"has_function_privilege":   {"EXECUTE", true, findAs(datum.RegProcedure)},
+	"has_language_privilege":   {"USAGE", true, findWith("language", (*pgcatalog.Source).HasLanguage)},
+	"has_tablespace_privilege": {"CREATE", false, findWith("tablespace", (*pgcatalog.Source).HasTablespace)},
+}
+
+// findAs is fixedPrivilege.find for objects that have an OID alias type.
+func findAs(alias datum.Type) func(*pgcatalog.Source, datum.Datum) (bool, error) {
+	return func(s *pgcatalog.Source, of datum.Datum) (bool, error) {
+		if of.Kind() != datum.KindText {
+			return s.NameOf(alias, uint32(of.Int())) != "", nil
+		}
+		_, err := s.OIDOf(alias, of.Text())
+		return err == nil, err
+	}
+}
+
+// findWith is fixedPrivilege.find for other objects.
+func findWith(kind string, exists func(*pgcatalog.Source, datum.Datum) bool) func(*pgcatalog.Source, datum.Datum) (bool, error) {
+	return func(s *pgcatalog.Source, of datum.Datum) (bool, error) {
+		found := exists(s, of)
+		if !found && of.Kind() == datum.KindText {
+			return false, pgerror.New(pgerror.UndefinedObject, "%s \"%s\" does not exist", kind, of.Text())
+		}
+		return found, nil
+	}
 }
 
 // hasFixedPrivilege is hasPrivilege for the functions in withoutGrants.
 func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of datum.Datum, privileges string) (datum.Datum, error) {
-	if of.Kind() == datum.KindText {
-		if _, err := s.catalogSource().OIDOf(kind.lookup, of.Text()); err != nil {
-			return datum.Null, err
-		}
-	} else if s.catalogSource().NameOf(kind.lookup, uint32(of.Int())) == "" {
-		return datum.Null, nil
+	if found, err := kind.find(s.catalogSource(), of); !found {
+		return datum.Null, err
 	}
 	has := false
 	for text := range strings.SplitSeq(privileges, ",") {
@@ -74,7 +97,7 @@ func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, o
 		if word != kind.name {
 			return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
 		}
-		has = has || !option || actor.Superuser
+		has = has || kind.public && !option || actor.Superuser
 	}
 	return datum.NewBool(has), nil
 }
@@ -84,16 +107,26 @@ func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function str
 	if function == "pg_has_role" {
 		return s.hasRole(snap, actor, args[0], args[1])
 	}
-	if strings.Contains(function, "_table_") || strings.Contains(function, "_column_") {
-		if of, secret := s.catalogSource().OfSystem(args[0]); of {
-			return actor.Superuser || !secret && strings.Contains(strings.ToUpper(args[about]), "SELECT"), nil
+	var held, grantable privilege.Set
+	implicit, ofTable := false, strings.Contains(function, "_table_") || strings.Contains(function, "_column_")
+	if ofTable {
+		held, grantable, implicit = s.catalogSource().ImplicitPrivileges(actor, args[0])
+	}
+	var need catalog.Need
+	var entry *catalog.Entry
+	if !implicit {
+		var err error
+		if need, err = s.needOf(snap, function, args); err != nil {
+			return false, err
 		}
+		entry = snap.Entry(need.OID, need.Class)
 	}
-	need, err := s.needOf(snap, function, args)
-	if err != nil {
-		return false, err
+	valid, has := catalog.TableClass.All(), false
+	if strings.Contains(function, "column") {
+		valid = catalog.OfColumns
+	} else if !ofTable {
+		valid = need.Class.All()
 	}
-	entry, has := snap.Entry(need.OID, need.Class), false
 	for _, text := range strings.Split(args[about], ",") {
 		text = strings.TrimSpace(text)
 		word, option := strings.CutSuffix(strings.ToUpper(text), " WITH GRANT OPTION")
@@ -101,15 +134,15 @@ func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function str
 		if word == "TEMP" {
 			right = privilege.Temporary
 		}
-		valid := need.Class.All()
-		if strings.Contains(function, "column") {
-			valid = catalog.OfColumns
-		}
 		if right&valid == 0 {
 			return false, pgerror.New(pgerror.InvalidParameterValue, "unrecognized privilege type: \"%s\"", text)
 		}
 		need.Rights = right
 		switch {
+		case implicit:
+			has = has || grantable&right != 0 || !option && held&right != 0
+		case need.Class == catalog.SequenceClass && (actor.Superuser || right&need.Class.All() == 0): // asked about as a table
+			has = has || actor.Superuser
 		case option:
 			has = has || actor.Gives(entry, right, need.Columns)
 		case strings.Contains(function, "column"):
@@ -177,12 +210,12 @@ func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string)
 		}
 		return catalog.Need{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
 	}
-	if function == "has_sequence_privilege" {
-		seq, err := s.findSequence(args[0])
-		if err != nil {
-			return catalog.Need{}, err
-		}
+	seq, err := s.findSequence(args[0]) // the functions for tables accept a sequence, too
+	if err == nil {
 		return catalog.Need{OID: seq.OID, Class: catalog.SequenceClass}, nil
+	}
+	if function == "has_sequence_privilege" {
+		return catalog.Need{}, err
 	}
 	t, err := s.tableNamed(args[0])
 	if err != nil {

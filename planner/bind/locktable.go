@@ -1,8 +1,11 @@
 package bind
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/pgerror"
 	"github.com/ssmr/ssmr/internal/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -23,25 +26,49 @@ func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 		out.Mode = command.ForUpdate
 	}
 	rights := privilege.Update | privilege.Delete | privilege.Truncate
-	if s.Mode == ast.AccessShare {
+	switch s.Mode {
+	case ast.AccessShare:
 		rights = privilege.Select
+	case ast.RowExclusive:
+		rights |= privilege.Insert
 	}
-	named := make(map[*catalog.Table]bool)
+	// lock adds t and, if it is a view, the tables and views that it reads. owner is as in Binder.
+	seen, locked := make(map[[2]object.OID]bool), make(map[*catalog.Table]bool)
+	var lock func(t *catalog.Table, owner object.OID)
+	lock = func(t *catalog.Table, owner object.OID) {
+		if seen[[2]object.OID{t.OID, owner}] {
+			return
+		}
+		seen[[2]object.OID{t.OID, owner}] = true
+		b.note(catalog.Need{OID: t.OID, Class: catalog.TableClass, Rights: rights, Any: true, View: owner})
+		if !locked[t] {
+			locked[t] = true
+			b.Use(t)
+			out.Tables = append(out.Tables, t)
+		}
+		if !t.IsView() {
+			return
+		}
+		if owner = t.OID; t.View.Invoker {
+			owner = 0
+		}
+		for _, n := range t.View.Names[1:] {
+			if read := b.Config.Catalog.TableByOID(n.Table); read != nil && (read.View == nil || read.IsView()) {
+				lock(read, owner)
+			}
+		}
+	}
 	for _, ref := range s.Tables {
 		t, err := b.Lookup(ref.Name)
-		if err != nil {
+		switch {
+		case err != nil:
 			return nil, Unplaced(err)
+		case t.Table != nil:
+			lock(t.Table, 0)
+		case t.Sequence == nil && (s.Mode != ast.AccessShare || t.Virtual.Secret != ""):
+			// A system relation is never locked, but the privilege is required as in PostgreSQL.
+			b.NeedOf(catalog.Need{Class: catalog.TableClass, System: cmp.Or(t.Virtual.Secret, "table") + " " + t.Virtual.Name})
 		}
-		if t.Table == nil {
-			continue // one of the system's: nobody changes it
-		}
-		if named[t.Table] {
-			continue
-		}
-		named[t.Table] = true
-		b.Use(t.Table)
-		b.NeedOf(catalog.Need{OID: t.Table.OID, Class: catalog.TableClass, Rights: rights, Any: true})
-		out.Tables = append(out.Tables, t.Table)
 	}
 	return &plan.Plan{Tag: "LOCK TABLE", Root: out, Reads: true}, nil
 }

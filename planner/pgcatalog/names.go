@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -293,17 +294,44 @@ func isOtherTemporary(s *Source, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(id != s.temporary() && s.TemporarySchema(id)), nil
 }
 
-// OfSystem reports whether a text names a relation of the system, and whether only superusers may read it.
-func (s *Source) OfSystem(name string) (of, secret bool) {
+// ImplicitPrivileges returns the privileges that actor has on a system relation or an index, and those that it has with the
+// grant option. Such relations have no access control list. ok is false if name means no such relation.
+func (s *Source) ImplicitPrivileges(actor *catalog.Actor, name string) (has, grantable privilege.Set, ok bool) {
 	parts, err := SplitName(name)
 	if err != nil {
-		return false, false
+		return 0, 0, false
 	}
-	c := s.find(parts)
-	if c == nil || c.system == nil {
-		return false, false
+	switch c := s.find(parts); {
+	case c == nil || c.system == nil && c.kind != indexKind:
+		return 0, 0, false
+	case actor.Superuser || c.table != nil && actor.Owns(s.Entry(c.table.OID, catalog.TableClass)):
+		return catalog.TableClass.All(), catalog.TableClass.All(), true
+	case c.system != nil && c.system.Secret == "":
+		return privilege.Select, 0, true
 	}
-	return true, c.system.Secret != ""
+	return 0, 0, true
+}
+
+// HasLanguage reports whether a language has the given name or OID.
+func (s *Source) HasLanguage(of datum.Datum) bool {
+	return slices.ContainsFunc(builtins("pg_language").rows, func(row []datum.Datum) bool { return identifies(of, oidOf(row[0]), row[1].Text()) })
+}
+
+// HasTablespace reports whether a tablespace has the given name or OID.
+func (s *Source) HasTablespace(of datum.Datum) bool {
+	return identifies(of, defaultTablespace, "pg_default") || identifies(of, defaultTablespace+1, "pg_global") ||
+		slices.ContainsFunc(s.allTables(), func(t *catalog.Table) bool {
+			oid := s.tablespaceOf(t)
+			return oid != 0 && identifies(of, uint32(oid), tablespaceName(t))
+		})
+}
+
+// identifies reports whether a function's argument is the given OID or name.
+func identifies(arg datum.Datum, oid uint32, name string) bool {
+	if arg.Kind() == datum.KindText {
+		return arg.Text() == name
+	}
+	return oidOf(arg) == oid
 }
 
 // typeNamed finds the type that a text like 'timestamp with time zone' or 'int4[]' names.

@@ -73,6 +73,13 @@ LOCK s.t IN ROW EXCLUSIVE MODE;
 LOCK s.t IN SHARE MODE;
 LOCK s.t IN ACCESS EXCLUSIVE MODE;
 LOCK s.v;
+LOCK s.counted IN ROW EXCLUSIVE MODE;
+LOCK s.heap IN ROW EXCLUSIVE MODE;
+CREATE TEMPORARY VIEW x AS SELECT open FROM s.t; LOCK x;
+LOCK pg_authid;
+LOCK pg_authid IN ACCESS SHARE MODE;
+LOCK pg_class IN ROW SHARE MODE;
+LOCK pg_class IN ACCESS SHARE MODE;
 LOCK s.invoked IN ACCESS SHARE MODE;
 
 -- Errors that describe a row.
@@ -379,6 +386,13 @@ SELECT has_type_privilege('s.mood', 'USAGE');
 SELECT pg_has_role('team', 'MEMBER');
 SELECT has_table_privilege('pg_authid', 'SELECT');
 SELECT has_table_privilege('pg_statistic', 'SELECT');
+SELECT has_table_privilege('pg_class', 'SELECT WITH GRANT OPTION'), has_table_privilege('pg_class', 'INSERT');
+SELECT relname, has_table_privilege(oid, 'SELECT'), has_table_privilege(oid, 'DELETE'), has_any_column_privilege(oid, 'UPDATE') FROM pg_class WHERE relname IN ('seq', 't_pkey', 't_hidden') ORDER BY 1;
+SELECT count(*) > 0 FROM pg_class WHERE has_table_privilege(oid, 'SELECT');
+SELECT has_language_privilege('sql', 'USAGE'), has_language_privilege('plpgsql', 'USAGE WITH GRANT OPTION'), has_language_privilege(14, 'USAGE');
+SELECT has_language_privilege('missing', 'USAGE');
+SELECT has_tablespace_privilege('pg_default', 'CREATE'), has_tablespace_privilege('holder', 1663, 'CREATE');
+SELECT has_tablespace_privilege('missing', 'CREATE');
 SELECT has_function_privilege('abs(int)', 'EXECUTE');
 SELECT 's.mood[]'::regtype IS NULL;
 
