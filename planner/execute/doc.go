@@ -69,7 +69,8 @@
 // to the others where it lives elsewhere. What a retry can solve is tried again here,
 // until Patience or the context is at its end. One that reads beside what it writes
 // (INSERT ... SELECT from a table, subqueries) is a transaction as sessions have them, and
-// started over where what it has read has changed; with Settings.ReadCommitted, only if it loses its locks or deadlocks. Serial values
+// restarted if the rows that it read have changed. With Settings.ReadCommitted those rows are
+// not validated, but lost locks and deadlocks still restart it. Serial values
 // come from blocks that the oracle reserves for the node: they are unique, and
 // have gaps. The policy of a table that is not static is asked once for a
 // statement, for all its rows that have no location as far as the node's cache knows; a
