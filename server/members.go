@@ -130,11 +130,12 @@ func (n *Node) handleMembers(ctx context.Context, _ object.NodeID, _ []byte) ([]
 	return json.Marshal(n.ledGroups(ctx))
 }
 
-// ledGroups lists the groups that this node certainly leads.
+// ledGroups lists the groups that this node leads with a majority that answers now. A lease is not enough: it may have been
+// granted by the very members that ask to be replaced, and without them the group could never change its members again.
 func (n *Node) ledGroups(ctx context.Context) []groupMembers {
 	var out []groupMembers
 	for _, g := range n.host.Groups() {
-		if !g.IsLeader() || g.Read(ctx, func() error { return nil }) != nil {
+		if !g.IsLeader() || g.ConfirmMajority(ctx) != nil {
 			continue
 		}
 		list := groupMembers{Group: g.ID()}

@@ -26,14 +26,29 @@ func (g *Group) Read(ctx context.Context, fn func() error) error {
 	if g.lease.holds(role.Term) {
 		return fnErr
 	}
-	ok, err := g.lease.confirmed(ctx, role.Term, arrived, g.prod.trigger)
+	if err := g.confirmSince(ctx, role.Term, arrived); err != nil {
+		return err
+	}
+	return fnErr
+}
+
+// ConfirmMajority returns nil if this replica is the leader and a majority has answered it after the call began. Unlike Read,
+// it does not rely on the lease, which outlasts the members that granted it. Its errors are those of Read.
+func (g *Group) ConfirmMajority(ctx context.Context) error {
+	role, err := g.awaitRole(ctx)
 	if err != nil {
 		return err
 	}
-	if !ok {
+	return g.confirmSince(ctx, role.Term, g.host.cfg.Clock.Now())
+}
+
+// confirmSince waits until a majority has acknowledged a message that the leader of the term sent after the given time.
+func (g *Group) confirmSince(ctx context.Context, term uint64, since time.Time) error {
+	ok, err := g.lease.confirmed(ctx, term, since, g.prod.trigger)
+	if err == nil && !ok {
 		return g.notLeader()
 	}
-	return fnErr
+	return err
 }
 
 // awaitRole waits while this replica is the leader but has not applied yet what

@@ -190,3 +190,18 @@ func TestReplaceKeepsAMajority(t *testing.T) {
 		t.Errorf("x is %d", got)
 	}
 }
+
+// A lease outlasts the members that granted it, so it does not show that the group can still change its members.
+func TestConfirmMajorityIgnoresTheLease(t *testing.T) {
+	t.Parallel()
+	c := newLastingTrio(t, nil)
+	c.add("x 1")
+	leader := c.leader()
+	if err := leader.group.ConfirmMajority(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.net.split(leader.id, true)
+	if err := leader.group.ConfirmMajority(t.Context()); err == nil {
+		t.Error("a leader without followers has confirmed a majority")
+	}
+}

@@ -268,6 +268,31 @@ func TestTwoDamagedNodes(t *testing.T) {
 	wantRows(t, 50, n1, n2, n3) // n1 had all writes
 }
 
+// TestTwoDamagedNodesOfFive: the oracle keeps its majority, but the Raft group on n3, n4 and n5 does not. If both nodes
+// were replaced, that group could never have a leader again.
+func TestTwoDamagedNodesOfFive(t *testing.T) {
+	t.Parallel()
+	cluster := harness.Start(t, 5)
+	n1, n4, n5 := cluster.Nodes[0], cluster.Nodes[3], cluster.Nodes[4]
+	insertMarks(t, n1, 0, 50)
+	queryInt(t, n1, "SELECT count(*) FROM ssmr.replicas")
+	for _, n := range []*harness.Node{n4, n5} {
+		n.Kill()
+	}
+	for _, n := range []*harness.Node{n4, n5} {
+		if err := os.RemoveAll(filepath.Join(n.Dir, "state")); err != nil {
+			t.Fatal(err)
+		}
+		n.Start()
+	}
+	awaitLog(t, n4, "have no majority")
+	n4.Terminate()
+	mustAcceptDataLoss(t, n4)
+	n4.Start()
+	awaitRepair(t, n5)
+	wantRows(t, 50, cluster.Nodes...)
+}
+
 func TestDamagedSingleNode(t *testing.T) {
 	t.Parallel()
 	const refusal = `/\d+\.(log|sst) is damaged at offset \d+: .*"ssmr-server accept-data-loss"`
