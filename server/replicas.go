@@ -140,7 +140,9 @@ func (n *Node) replicaProblems() []replicaProblem {
 			out = append(out, replicaProblem{Node: n.cfg.Node, Group: g.ID(), Error: line})
 		}
 		for _, r := range g.Members() {
-			out = append(out, n.mismatches.of(g.ID(), r.Member)...)
+			if g.IsLeader() { // a former leader's results are never refreshed
+				out = append(out, n.mismatches.of(g.ID(), r.Member)...)
+			}
 			if r.Conflict != nil {
 				out = append(out, replicaProblem{Node: r.Node, Group: g.ID(), Error: r.Conflict.Error()})
 			}

@@ -123,7 +123,8 @@ type historyChecks struct {
 
 type historyCheck struct {
 	term     uint64
-	conflict *ConflictError // nil if the leader has the member's committed entries
+	passed   bool           // the leader has the member's committed entries
+	conflict *ConflictError // set if it lacks them, and a majority has confirmed that it is still the leader
 }
 
 func (h *historyChecks) get(member MemberID) historyCheck {
@@ -141,12 +142,12 @@ func (h *historyChecks) set(member MemberID, check historyCheck) (changed bool) 
 	}
 	previous := h.results[member]
 	h.results[member] = check
-	return previous.term != check.term || (previous.conflict == nil) != (check.conflict == nil)
+	return previous.term != check.term || previous.passed != check.passed || (previous.conflict == nil) != (check.conflict == nil)
 }
 
 // checkHistory returns nil if this replica, the leader of the given term, has all entries that a member has committed.
 func (g *Group) checkHistory(member MemberID, term uint64) error {
-	if last := g.histories.get(member); last.term == term && last.conflict == nil {
+	if last := g.histories.get(member); last.term == term && last.passed {
 		return nil
 	}
 	timeout := appendHeartbeats * g.host.cfg.Timing.Heartbeat
@@ -161,20 +162,25 @@ func (g *Group) checkHistory(member MemberID, term uint64) error {
 	if has, err := g.contains(committed); err != nil {
 		return err
 	} else if has {
-		g.histories.set(member, historyCheck{term: term})
+		g.histories.set(member, historyCheck{term: term, passed: true})
 		return nil
 	}
+	// A deposed leader may lack entries too. Only a leader that a majority still follows may report the member and stop it.
 	conflict := &ConflictError{Group: g.id, Index: committed.index, Leader: g.host.self}
-	if g.histories.set(member, historyCheck{term, conflict}) {
-		g.log.Error("a replica has committed log entries that this leader lacks; nothing is replicated to it", "member", member, "index", committed.index)
-	}
-	// A deposed leader may lack entries too. Only a leader that a majority still follows may stop the member.
 	ctx, cancel := context.WithTimeout(g.ctx, timeout)
 	defer cancel()
 	var has bool
-	if err := g.Read(ctx, func() (err error) { has, err = g.contains(committed); return err }); err == nil && !has {
-		_, _ = g.transport.call(raft.ServerID(member), methodConflict, timeout, appendEntryID(startMessage(g.id, 24), committed)) // the next check repeats it
+	if err := g.Read(ctx, func() (err error) { has, err = g.contains(committed); return err }); err != nil || has {
+		if g.histories.set(member, historyCheck{term: term}) {
+			g.log.Warn("a replica has committed log entries that this node lacks; this is harmless if a newer leader has been elected",
+				"member", member, "index", committed.index, "term", term)
+		}
+		return conflict
 	}
+	if g.histories.set(member, historyCheck{term: term, conflict: conflict}) {
+		g.log.Error("a replica has committed log entries that this leader lacks; nothing is replicated to it", "member", member, "index", committed.index)
+	}
+	_, _ = g.transport.call(raft.ServerID(member), methodConflict, timeout, appendEntryID(startMessage(g.id, 24), committed)) // the next check repeats it
 	return conflict
 }
 

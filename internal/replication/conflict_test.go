@@ -187,3 +187,27 @@ func startOn(t *testing.T, c *trio, stateDisk, logDisk *storagetest.Disk) error 
 	}
 	return err
 }
+
+// A leader that has been deposed lacks the entries that its successor has committed. That is not a conflict.
+func TestDeposedLeaderReportsNoConflict(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, 3, nil)
+	c.add("x 1")
+	old := c.leader()
+	c.net.block(func(from, to object.NodeID, method uint16) bool {
+		return (from == old.id || to == old.id) && method != methodCommitted && method != methodConflict
+	})
+	next := c.leader(old.id)
+	c.add("x 1")
+	if err := old.group.checkHistory(MemberID(next.id), 0xffff); !errors.As(err, new(*ConflictError)) { // a term that has no result yet
+		t.Fatalf("the check gave %v", err)
+	}
+	for _, member := range old.group.Members() {
+		if member.Conflict != nil {
+			t.Errorf("the deposed leader reports that %v", member.Conflict)
+		}
+	}
+	if err := next.group.Err(); err != nil {
+		t.Errorf("the new leader has stopped: %v", err)
+	}
+}
