@@ -21,6 +21,8 @@ const (
 	identityFile = "ssmr.json"
 	// identityCopyFile has the same content as identityFile, and is read if that is damaged or missing.
 	identityCopyFile = "ssmr.json.copy"
+	// unfinishedSuffix marks a new version of a file until it is renamed.
+	unfinishedSuffix = ".new"
 	lockFile         = "ssmr.lock"
 	attemptsFile     = "attempts"
 	stateDir         = "state"
@@ -214,7 +216,7 @@ func (d *dataDir) claim(own identity) error {
 		return fmt.Errorf("data folder: %w", err)
 	}
 	for _, e := range entries {
-		if e.Name() != lockFile {
+		if e.Name() != lockFile && e.Name() != identityFile+unfinishedSuffix { // a crash during the first start can leave both
 			return fmt.Errorf("data directory %s is not empty (it contains %q), but has no %s; it is not an ssmr data directory, or that file and its copy were deleted",
 				d.path, e.Name(), identityFile)
 		}
@@ -232,10 +234,10 @@ func (d *dataDir) writeIdentity() error {
 	}
 	for _, name := range []string{identityFile, identityCopyFile} {
 		name = filepath.Join(d.path, name)
-		if err := writeSynced(name+".new", text); err != nil {
+		if err := writeSynced(name+unfinishedSuffix, text); err != nil {
 			return fmt.Errorf("data folder: %w", err)
 		}
-		if err := os.Rename(name+".new", name); err != nil {
+		if err := os.Rename(name+unfinishedSuffix, name); err != nil {
 			return fmt.Errorf("data folder: %w", err)
 		}
 	}

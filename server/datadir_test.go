@@ -84,6 +84,18 @@ func TestDataDirRefusals(t *testing.T) {
 	refused(testConfig(t, "--data-dir", foreign), "not empty")
 }
 
+func TestCrashDuringTheFirstStart(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, identityFile+unfinishedSuffix), []byte(`{"form`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d, err := openDataDir(testConfig(t, "--data-dir", dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.close()
+}
+
 // TestIdentityIsRestoredFromItsCopy damages each byte of the identity file in a way that often leaves valid JSON.
 func TestIdentityIsRestoredFromItsCopy(t *testing.T) {
 	d, err := openDataDir(testConfig(t, "--data-dir", t.TempDir()))
