@@ -111,6 +111,8 @@ func salvageStores(d *dataDir, work string, sole bool, out io.Writer) (err error
 	}
 	for _, g := range groups {
 		switch {
+		case g.LastIndex == 0:
+			fmt.Fprintf(out, "Raft group %d keeps no data on this node, and will copy it from another node. Writes that no other node has are lost.\n", g.Group)
 		case !sole:
 			fmt.Fprintf(out, "Raft group %d keeps the writes up to log entry %d. Any later writes are lost, unless another running node has them.\n", g.Group, g.LastIndex)
 		case damaged[logDir] || !g.LogKept || g.StateHasGaps:

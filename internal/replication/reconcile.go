@@ -25,7 +25,8 @@ type ReconcileConfig struct {
 // Reconciled describes what is left of a group after Reconcile.
 type Reconciled struct {
 	Group object.GroupID
-	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost.
+	// LastIndex is the last log entry that is still in the log or in the state. Later entries are lost. It is zero if
+	// nothing is left, and the replica depends on its peers.
 	LastIndex uint64
 	// LogKept is true if the log continues the state, so that none of its newest entries were discarded.
 	LogKept bool
@@ -77,9 +78,10 @@ func reconcileGroup(cfg ReconcileConfig, group object.GroupID) (result Reconcile
 			return result, err
 		}
 		applied, term = 0, 0
-	case cfg.StateHasGaps && cfg.SoleNode == "":
-		return result, errors.New("the state is incomplete, and would differ from that of the other replicas")
-	case applied == 0 && !completeLog && (len(runs) > 0 || snapshots.current != nil || cfg.SoleNode != ""):
+	case cfg.SoleNode == "" && (cfg.StateHasGaps || applied == 0 && !completeLog):
+		// An incomplete state would differ from that of the other replicas.
+		return result, emptyReplica(state, logSpace, term)
+	case applied == 0 && !completeLog:
 		return result, errors.New("the state is lost, and the log does not reach back to the beginning")
 	default:
 		result.StateHasGaps = cfg.StateHasGaps
@@ -113,6 +115,23 @@ func reconcileGroup(cfg ReconcileConfig, group object.GroupID) (result Reconcile
 		return result, err
 	}
 	return result, snapshots.recordState(applied, term)
+}
+
+// emptyReplica discards a replica's state and log, so that a leader sends it everything again. The replica keeps a term, which
+// prevents it from founding the group again. Without a list of members it can vote, but cannot become the leader.
+func emptyReplica(state, logSpace *storage.Space, term uint64) error {
+	b := logSpace.NewWriteBatch()
+	defer b.Close()
+	b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
+	b.Delete([]byte{keySnapshot})
+	if err := errors.Join(b.Commit(storage.Sync), clearState(state)); err != nil {
+		return err
+	}
+	log, err := openLog(logSpace, Limits{}.withDefaults(), nil, nil)
+	if err != nil {
+		return err
+	}
+	return log.raiseTerm(max(term, 1))
 }
 
 // logRun is a sequence of log entries without a gap.

@@ -78,3 +78,36 @@ func TestReconcile(t *testing.T) {
 		})
 	}
 }
+
+// Two of three replicas have a damaged state that their truncated logs cannot rebuild. The third one has all data.
+func TestReconcileEmptiesAReplicaThatHasPeers(t *testing.T) {
+	t.Parallel()
+	c := newTrio(t, 3, func(_ object.NodeID, cfg *Config) { cfg.Limits.TrailingEntries = 1 })
+	for range 20 {
+		c.add("x 1")
+	}
+	c.equal()
+	for _, id := range c.peers {
+		if err := c.replicas[id].group.Compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, id := range c.peers {
+		c.stop(id)
+	}
+	for _, id := range []object.NodeID{"b", "c"} {
+		state, log := openStores(t, c.replicas[id].disk, c.replicas[id].disk)
+		groups, err := Reconcile(ReconcileConfig{State: state, Log: log, StateHasGaps: true})
+		if err := errors.Join(err, state.Close(), log.Close()); err != nil || len(groups) != 1 || groups[0].LastIndex != 0 {
+			t.Fatalf("%+v, %v", groups, err)
+		}
+		if members := c.start(id).group.Members(); len(members) != 0 {
+			t.Errorf("the empty replica has founded a group of %+v", members)
+		}
+	}
+	c.start("a")
+	if got := c.add("x 1"); got != 21 {
+		t.Errorf("x is %d, want 21", got)
+	}
+	c.equal()
+}
