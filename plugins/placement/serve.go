@@ -202,7 +202,7 @@ func tableKey(options map[string]string, table Table) string {
 		text(c.Name)
 		text(c.Type)
 	}
-	for _, names := range [][]string{table.Key, table.Group, {table.GroupName}} {
+	for _, names := range [][]string{table.Key, table.Group, {table.GroupName, table.Schema}} {
 		b = binary.AppendUvarint(b, uint64(len(names)))
 		for _, name := range names {
 			text(name)
