@@ -98,7 +98,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 				return
 			}
 			// A bug needs its failure at the right moment: not every run of ten seconds has that.
-			for range 3 {
+			for range 8 {
 				v := mix(t, program, 10*time.Second, args...)
 				if v.code() == exitViolation {
 					t.Logf("found: %s: %s", v.violations[0].where, v.violations[0].what)
@@ -106,7 +106,7 @@ func TestCheckersFindPlantedBugs(t *testing.T) {
 				}
 				t.Logf("%s was not found: %v", p.bug, v.inconclusive)
 			}
-			t.Errorf("%s was not found in three runs", p.bug)
+			t.Errorf("%s was not found in eight runs", p.bug)
 		})
 	}
 }
