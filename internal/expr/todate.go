@@ -346,7 +346,7 @@ func (r *dateReader) numberField(i int) error {
 	it := &r.items[i]
 	if it.field == "TZH" {
 		r.hasZone, r.negative = true, r.minus
-		if r.s[0] == '+' || r.s[0] == '-' || r.s[0] == ' ' {
+		if r.s != "" && (r.s[0] == '+' || r.s[0] == '-' || r.s[0] == ' ') {
 			r.negative, r.s = r.s[0] == '-', r.s[1:]
 		}
 	}

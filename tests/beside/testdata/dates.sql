@@ -59,6 +59,7 @@ select to_timestamp('20201231235959','YYYYMMDDHH24MISS'), to_timestamp('2020-1-1
 -- The sign of a zone may look like a separator, and what a date does not show is checked all the same.
 select to_timestamp('2001-02-03 04:05 -02:30', 'YYYY-MM-DD HH24:MI TZH:TZM'), to_timestamp('2001-02-03 -0530', 'YYYY-MM-DD TZHTZM'), to_timestamp('2001-02-03 04:05:06-03', 'YYYY-MM-DD HH24:MI:SSTZH');
 select to_timestamp('2001-02-03 +05:30', 'YYYY-MM-DD TZH:TZM'), to_timestamp('2001-02-03-05', 'YYYY-MM-DD-TZH'), to_timestamp('2001-02-03 - 05', 'YYYY-MM-DD TZH');
+select to_timestamp('2001-02-03 12 ', 'YYYY-MM-DD HH24TZH');
 select to_date('25:00', 'HH24:MI');
 select to_date('15:30 PM', 'HH:MI PM');
 select to_char(date '2020-02-29', 'DDSP MMsp');
