@@ -287,7 +287,7 @@ func TestTwoDamagedNodesOfFive(t *testing.T) {
 	}
 	awaitLog(t, n4, "have no majority")
 	n4.Terminate()
-	mustAcceptDataLoss(t, n4)
+	mustAcceptDataLoss(t, n4, "")
 	n4.Start()
 	awaitRepair(t, n5)
 	wantRows(t, 50, cluster.Nodes...)
