@@ -27,7 +27,7 @@ func checkPolicy(c *catalog.PolicyChange) error {
 		size += len(name) + len(value)
 	}
 	if len(c.Policy.Options) > maxOptions || size > maxOptionsSize {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "policy \"%s\" has %d options of %d bytes", c.Policy.Name, len(c.Policy.Options), size).
+		return pgerror.New(pgerror.ProgramLimitExceeded, "placement policy \"%s\" has %d options of %d bytes", c.Policy.Name, len(c.Policy.Options), size).
 			WithHint("A policy can have %d options of %d bytes together.", maxOptions, maxOptionsSize)
 	}
 	return nil
@@ -65,7 +65,7 @@ func (s *state) policyExists(p *catalog.Placement) *pgerror.Error {
 }
 
 func noPolicy(name string) *pgerror.Error {
-	return pgerror.New(pgerror.UndefinedObject, "policy \"%s\" does not exist", name)
+	return pgerror.New(pgerror.UndefinedObject, "placement policy \"%s\" does not exist", name)
 }
 
 func (t *tx) changePolicy(c *changePolicy) schemaAnswer {
@@ -118,9 +118,9 @@ func (t *tx) refusePolicy(c *catalog.PolicyChange, at int, found bool) *pgerror.
 	name := c.Policy.Name
 	switch {
 	case found && c.Base == 0 && !c.Drop:
-		return pgerror.New(pgerror.DuplicateObject, "policy \"%s\" already exists", name)
+		return pgerror.New(pgerror.DuplicateObject, "placement policy \"%s\" already exists", name)
 	case found && t.policies[at].Version != c.Base, !found && c.Base != 0:
-		return pgerror.New(pgerror.SerializationFailure, "policy \"%s\" was changed by another statement", name)
+		return pgerror.New(pgerror.SerializationFailure, "placement policy \"%s\" was changed by another statement", name)
 	case !found && c.Drop:
 		return noPolicy(name)
 	case !found && len(t.policies) >= maxPolicies:
@@ -157,7 +157,7 @@ func (s *state) policyUsed(name string) *pgerror.Error {
 	if len(tables) > most {
 		tables, more = tables[:most], " and others"
 	}
-	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop policy \"%s\" because tables are placed by it", name).
+	return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy \"%s\" because tables are placed by it", name).
 		WithDetail("Placed by it: %s%s.", strings.Join(tables, ", "), more).
 		WithHint("ALTER TABLE .. SET (placement = ..) gives a table another policy.")
 }

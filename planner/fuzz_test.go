@@ -24,7 +24,7 @@ var fuzzTexts = []string{
 	"SET LOCAL timezone = 'Europe/Berlin'", "SELECT 1; BEGIN; SELECT 2", "UPDATE t SET n = 1; COMMIT; SELECT 1/0", "SET application_name = 'x'; SELECT 1/0",
 	"SELECT id FROM t WHERE id < 4 FOR UPDATE", "SELECT id FROM t FOR SHARE SKIP LOCKED", "UPDATE t SET n = n + 1 WHERE id = 1; TRUNCATE t; SELECT nothing",
 	"SELECT count(*), sum(n) FROM t", "SAVEPOINT b", "ROLLBACK TO b", "SHOW transaction_read_only",
-	"SHOW PLACEMENT HISTORY FOR t WHERE id = $1", "CREATE POLICY p FROM 'p'", "ALTER POLICY p SET (a = 1)", "DROP POLICY p",
+	"SHOW PLACEMENT HISTORY FOR t WHERE id = $1", "CREATE PLACEMENT POLICY p FROM 'p'", "ALTER PLACEMENT POLICY p SET (a = 1)", "DROP PLACEMENT POLICY p",
 	"ALTER PARTITION 1 SET (accepting = off, labels = 'a=b')", "ALTER TABLE t SET (move_limit = 5)", "MOVE t WHERE id = 1 TO PARTITION 2 NO PIN",
 }
 

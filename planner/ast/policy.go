@@ -1,6 +1,6 @@
 package ast
 
-// CreatePolicy is CREATE POLICY <name> FROM '<program>' [WITH (...)]: ssmr's own.
+// CreatePolicy is CREATE PLACEMENT POLICY <name> FROM '<program>' [WITH (...)]: ssmr's own.
 // (PostgreSQL's is CreateRowPolicy.)
 type CreatePolicy struct {
 	Pos
@@ -9,7 +9,7 @@ type CreatePolicy struct {
 	Options []Option
 }
 
-// AlterPolicy is ALTER POLICY <name> USING '<program>' [WITH (...)] | SET (...) |
+// AlterPolicy is ALTER PLACEMENT POLICY <name> USING '<program>' [WITH (...)] | SET (...) |
 // RESET (...).
 type AlterPolicy struct {
 	Pos
@@ -19,7 +19,7 @@ type AlterPolicy struct {
 	Options []Option // of RESET without values
 }
 
-// DropPolicy is DROP POLICY [IF EXISTS] <name>.
+// DropPolicy is DROP PLACEMENT POLICY [IF EXISTS] <name>.
 type DropPolicy struct {
 	Pos
 	IfExists bool

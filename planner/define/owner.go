@@ -249,7 +249,7 @@ func (b *binder) dropOwned(s *ast.DropOwned) (*plan.Plan, error) {
 		case catalog.SchemaClass:
 			d.schema(b.Config.Catalog.SchemaByID(e.OID))
 		default:
-			return nil, pgerror.NotSupported("DROP OWNED BY a role that owns a placement policy").WithHint("DROP POLICY drops it.")
+			return nil, pgerror.NotSupported("DROP OWNED BY a role that owns a placement policy").WithHint("Use DROP PLACEMENT POLICY to drop the policy first.")
 		}
 	}
 	p, err := d.plan("DROP OWNED", s.Cascade)

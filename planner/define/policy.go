@@ -14,14 +14,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// createPolicy binds CREATE POLICY.
+// createPolicy binds CREATE PLACEMENT POLICY.
 func (b *binder) createPolicy(s *ast.CreatePolicy) (*plan.Plan, error) {
 	b.NeedMember(catalog.Admin)
 	if b.builtin(s.Name.Name) {
-		return nil, pgerror.New(pgerror.DuplicateObject, "policy %q already exists", s.Name.Name).WithDetail("It is built in.")
+		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name).WithDetail("It is built in.")
 	}
 	if b.policy(s.Name.Name) != nil {
-		return nil, pgerror.New(pgerror.DuplicateObject, "policy %q already exists", s.Name.Name)
+		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name)
 	}
 	p := catalog.Policy{Name: s.Name.Name}
 	if err := setProgram(&p, &s.Program); err != nil {
@@ -30,10 +30,10 @@ func (b *binder) createPolicy(s *ast.CreatePolicy) (*plan.Plan, error) {
 	if err := setPolicyOptions(&p, s.Options); err != nil {
 		return nil, err
 	}
-	return &plan.Plan{Tag: "CREATE POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: p, Owner: b.Config.Role}}}, nil
+	return &plan.Plan{Tag: "CREATE PLACEMENT POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: p, Owner: b.Config.Role}}}, nil
 }
 
-// alterPolicy binds ALTER POLICY.
+// alterPolicy binds ALTER PLACEMENT POLICY.
 func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 	b.NeedMember(catalog.Admin)
 	base, err := b.existingPolicy(s.Name)
@@ -66,10 +66,10 @@ func (b *binder) alterPolicy(s *ast.AlterPolicy) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &plan.Plan{Tag: "ALTER POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Base: base.Version, Policy: p}}}, nil
+	return &plan.Plan{Tag: "ALTER PLACEMENT POLICY", Root: &plan.ChangePolicy{Change: catalog.PolicyChange{Base: base.Version, Policy: p}}}, nil
 }
 
-// dropPolicy binds DROP POLICY. Whether tables use it is the oracle's to say.
+// dropPolicy binds DROP PLACEMENT POLICY. Whether tables use it is the oracle's to say.
 func (b *binder) dropPolicy(s *ast.DropPolicy) (*plan.Plan, error) {
 	b.NeedMember(catalog.Admin)
 	out := &plan.ChangePolicy{Change: catalog.PolicyChange{Policy: catalog.Policy{Name: s.Name.Name}, Drop: true}}
@@ -82,7 +82,7 @@ func (b *binder) dropPolicy(s *ast.DropPolicy) (*plan.Plan, error) {
 	default:
 		out.Change.Base, out.Change.Policy = base.Version, *base
 	}
-	return &plan.Plan{Tag: "DROP POLICY", Root: out}, nil
+	return &plan.Plan{Tag: "DROP PLACEMENT POLICY", Root: out}, nil
 }
 
 func (b *binder) builtin(policy string) bool {
@@ -101,13 +101,13 @@ func (b *binder) policy(name string) *catalog.Policy {
 // existingPolicy finds a policy that a statement changes.
 func (b *binder) existingPolicy(name ast.Ident) (*catalog.Policy, error) {
 	if b.builtin(name.Name) {
-		return nil, pgerror.New(pgerror.WrongObjectType, "policy %q is built in", name.Name).
-			WithDetail("Only policies that CREATE POLICY has made can be changed or dropped.")
+		return nil, pgerror.New(pgerror.WrongObjectType, "placement policy %q is built in", name.Name).
+			WithDetail("Only policies created with CREATE PLACEMENT POLICY can be altered or dropped.")
 	}
 	if p := b.policy(name.Name); p != nil {
 		return p, nil
 	}
-	return nil, pgerror.New(pgerror.UndefinedObject, "policy %q does not exist", name.Name)
+	return nil, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name.Name)
 }
 
 // setProgram sets a policy's program: the name of a file, without a folder.

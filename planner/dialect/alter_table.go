@@ -11,7 +11,7 @@ func upper(s string) string { return strings.ToUpper(s) }
 // drop reads DROP.
 func (p *parser) drop() (ast.Statement, error) {
 	switch next := p.peek(1); {
-	case next.word("policy"):
+	case p.atPolicy():
 		return p.dropPolicy()
 	case p.atRole():
 		return p.dropRole()
@@ -64,7 +64,7 @@ func (p *parser) truncate() (ast.Statement, error) {
 // alter reads ALTER.
 func (p *parser) alter() (ast.Statement, error) {
 	switch next := p.peek(1); {
-	case next.word("policy"):
+	case p.atPolicy():
 		return p.alterPolicy()
 	case p.atRole():
 		return p.alterRole()

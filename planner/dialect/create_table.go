@@ -7,7 +7,7 @@ import (
 
 // create reads CREATE.
 func (p *parser) create() (ast.Statement, error) {
-	if p.peek(1).word("policy") {
+	if p.atPolicy() {
 		return p.createPolicy()
 	}
 	if p.atRole() {

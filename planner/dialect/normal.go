@@ -143,7 +143,8 @@ func (n *normalizer) pass(t token) {
 		n.keys = n.depth + 1
 	case n.keys == n.depth+1 && among(&t, "select", "values", "returning"):
 		n.keys = 0
-	case t.word("set") && (n.first.kind == kindEnd || n.first.word("alter")), t.word("policy") && among(&n.last, "create", "alter"):
+	case t.word("set") && (n.first.kind == kindEnd || n.first.word("alter")),
+		t.word("policy") && (among(&n.last, "create", "alter") || among(&n.first, "create", "alter") && n.last.text == "placement"):
 		n.options = true
 	case t.word("on"): // a policy of row level security has conditions
 		n.options = n.options && n.last.symbol("=")

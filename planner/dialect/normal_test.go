@@ -19,6 +19,7 @@ func TestNormalize(t *testing.T) {
 		"DO $$ BEGIN CREATE ROLE r PASSWORD 'a'; END $$":                    "DO $1",
 		`SET app.key TO secret, "other"`:                                    "SET app.key TO $1, $2",
 		"ALTER ROLE r SET app.key = secret":                                 "ALTER ROLE r SET app.key = $1",
+		"CREATE PLACEMENT POLICY p FROM 'p' WITH (token = secret)":          "CREATE PLACEMENT POLICY p FROM $1 WITH (token = $2)",
 		"CREATE POLICY p PROGRAM 'p' WITH (fast = on, token = secret)":      "CREATE POLICY p PROGRAM $1 WITH (fast = $2, token = $3)",
 		"CREATE POLICY p ON t TO r USING (a = b)":                           "CREATE POLICY p ON t TO r USING (a = b)",
 		"UPDATE t SET a = b, c = d":                                         "UPDATE t SET a = b, c = d",

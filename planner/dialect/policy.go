@@ -21,24 +21,39 @@ func (p *parser) softWord(w string) bool {
 	return true
 }
 
-// policyOf reads VERB POLICY name. Where ON follows, the policy is one of PostgreSQL's row level
-// security, and not of placement.
-func (p *parser) policyOf() (name ast.Ident, ifExists, ofRows bool, err error) {
-	p.i += 2
-	ifExists = p.ifExists()
-	name, err = p.colID()
-	return name, ifExists, err == nil && p.atWord("on"), err
+// atPolicy reports whether the current word (CREATE, ALTER or DROP) is followed by [PLACEMENT] POLICY.
+func (p *parser) atPolicy() bool {
+	return p.peek(1).word("policy") || p.isSoft(p.peek(1), "placement") && p.peek(2).word("policy")
 }
 
-// createPolicy reads CREATE POLICY.
+// policyKeywords consumes {CREATE | ALTER | DROP} [PLACEMENT] POLICY and reports whether PLACEMENT
+// was present. Without it, the statement refers to a row security policy if ON follows the name,
+// and to a placement policy otherwise.
+func (p *parser) policyKeywords() (placement bool) {
+	p.i++
+	placement = p.softWord("placement")
+	p.i++
+	return placement
+}
+
+// policyOf parses {ALTER | DROP} [PLACEMENT] POLICY [IF EXISTS] name. ofRows is true for a row
+// security policy.
+func (p *parser) policyOf() (name ast.Ident, ifExists, ofRows bool, err error) {
+	placement := p.policyKeywords()
+	ifExists = p.ifExists()
+	name, err = p.colID()
+	return name, ifExists, err == nil && !placement && p.atWord("on"), err
+}
+
+// createPolicy parses CREATE [PLACEMENT] POLICY.
 func (p *parser) createPolicy() (ast.Statement, error) {
 	c := &ast.CreatePolicy{Pos: p.pos()}
-	p.i += 2
+	placement := p.policyKeywords()
 	name, err := p.colID()
 	switch {
 	case err != nil:
 		return nil, err
-	case p.atWord("on"):
+	case !placement && p.atWord("on"):
 		return p.createRowPolicy(c.Pos, name)
 	}
 	c.Name = name
@@ -62,7 +77,7 @@ func (p *parser) programName() (ast.Literal, error) {
 	return l, err
 }
 
-// alterPolicy reads ALTER POLICY.
+// alterPolicy parses ALTER [PLACEMENT] POLICY.
 func (p *parser) alterPolicy() (ast.Statement, error) {
 	a := &ast.AlterPolicy{Pos: p.pos()}
 	name, ifExists, ofRows, err := p.policyOf()
@@ -106,7 +121,7 @@ func (p *parser) setOrReset() (reset bool, options []ast.Option, err error) {
 	return reset, options, nil
 }
 
-// dropPolicy reads DROP POLICY.
+// dropPolicy parses DROP [PLACEMENT] POLICY.
 func (p *parser) dropPolicy() (ast.Statement, error) {
 	d := &ast.DropPolicy{Pos: p.pos()}
 	name, ifExists, ofRows, err := p.policyOf()
@@ -118,7 +133,7 @@ func (p *parser) dropPolicy() (ast.Statement, error) {
 	}
 	d.Name, d.IfExists = name, ifExists
 	if p.atWord("cascade") {
-		return nil, p.unsupported(p.pos(), "DROP POLICY ... CASCADE")
+		return nil, p.unsupported(p.pos(), "DROP PLACEMENT POLICY ... CASCADE")
 	}
 	p.word("restrict")
 	return d, nil

@@ -9,7 +9,7 @@ func TestRedact(t *testing.T) {
 		{"ALTER ROLE ada PASSWORD $$secret$$", "password", "ALTER ROLE ada PASSWORD '...'"},
 		{"ALTER ROLE ada PASSWORD 'sec'\n'ret'", "password", "ALTER ROLE ada PASSWORD '...'"},
 		{`ALTER ROLE "password" PASSWORD U&'\0073ecret'`, "password", `ALTER ROLE "password" PASSWORD '...'`},
-		{"CREATE POLICY p PROGRAM 'x' WITH (token = 'secret', n = 1)", "", "CREATE POLICY p PROGRAM '...' WITH (token = '...', n = 1)"},
+		{"CREATE PLACEMENT POLICY p PROGRAM 'x' WITH (token = 'secret', n = 1)", "", "CREATE PLACEMENT POLICY p PROGRAM '...' WITH (token = '...', n = 1)"},
 	} {
 		if got := Redact(tt.text, tt.after); got != tt.want {
 			t.Errorf("%s: %s", tt.text, got)

@@ -335,18 +335,18 @@ func TestChangesOfPolicies(t *testing.T) {
 			t.Errorf("%s: %d checks", sql, got)
 		}
 	}
-	b.must(nil, "CREATE POLICY geo FROM 'geo-policy'")
+	b.must(nil, "CREATE PLACEMENT POLICY geo FROM 'geo-policy'")
 	asked("CREATE", 1)
-	b.must(nil, "ALTER POLICY geo USING 'geo-policy-v2'")
+	b.must(nil, "ALTER PLACEMENT POLICY geo USING 'geo-policy-v2'")
 	asked("ALTER", 1)
-	b.fails(nil, "ALTER POLICY geo USING 'missing'", pgerror.UndefinedObject)
+	b.fails(nil, "ALTER PLACEMENT POLICY geo USING 'missing'", pgerror.UndefinedObject)
 	if p := b.w.Catalog().Policies; len(p) != 1 || p[0].Program != "geo-policy-v2" {
 		t.Errorf("policies %+v", p)
 	}
 	checks.Store(0)
 
 	// A plan that is older than the catalog is made anew.
-	tree, err := dialect.Parse(context.Background(), "CREATE POLICY other FROM 'geo-policy'")
+	tree, err := dialect.Parse(context.Background(), "CREATE PLACEMENT POLICY other FROM 'geo-policy'")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -355,22 +355,22 @@ func TestChangesOfPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.must(nil, "CREATE TABLE g (id int PRIMARY KEY) WITH (placement = 'geo')")
-	b.fails(nil, "DROP POLICY geo", pgerror.DependentObjectsStillExist)
+	b.fails(nil, "DROP PLACEMENT POLICY geo", pgerror.DependentObjectsStillExist)
 	b.must(nil, "DROP TABLE g")
-	b.must(nil, "DROP POLICY geo")
+	b.must(nil, "DROP PLACEMENT POLICY geo")
 	asked("DROP", 0)
-	b.must(nil, "DROP POLICY IF EXISTS geo")
+	b.must(nil, "DROP PLACEMENT POLICY IF EXISTS geo")
 	if len(*told) != 1 || !strings.Contains((*told)[0], "does not exist, skipping") {
 		t.Errorf("told %q", *told)
 	}
-	b.must(nil, "CREATE POLICY other FROM 'geo-policy'")
+	b.must(nil, "CREATE PLACEMENT POLICY other FROM 'geo-policy'")
 	_, err = b.x.Start(context.Background(), p, nil, &b.s, nil)
 	if code(err) != pgerror.DuplicateObject {
 		t.Errorf("made twice: %v", err)
 	}
 
 	tx := b.x.Begin(execute.TransactionOptions{})
-	b.fails(tx, "CREATE POLICY x FROM 'geo-policy'", pgerror.ActiveSQLTransaction)
+	b.fails(tx, "CREATE PLACEMENT POLICY x FROM 'geo-policy'", pgerror.ActiveSQLTransaction)
 	b.fails(tx, "ALTER PARTITION 1 SET (accepting = false)", pgerror.ActiveSQLTransaction)
 	tx.Rollback()
 	b.must(nil, "ALTER PARTITION 1 SET (accepting = false, labels = 'region=eu')")

@@ -460,11 +460,11 @@ func TestExplainTellsPartitions(t *testing.T) {
 	b := newBank(t, "hash")
 	for sql, want := range map[string]string{
 		"EXPLAIN SELECT n FROM a WHERE id = 1":                  "Atomicity: one partition",
-		"EXPLAIN SELECT n FROM a":                               "Atomicity: read at one instant",
-		"EXPLAIN UPDATE a SET n = 1":                            "Atomicity: all partitions or none",
-		"EXPLAIN UPDATE a SET n = 1 WHERE id IN (1, 2, 3, 4)":   "Atomicity: all partitions or none",
-		"EXPLAIN ANALYZE UPDATE a SET n = 1 WHERE id = 1":       "Objects Looked At: 1",
-		"EXPLAIN ANALYZE DELETE FROM a WHERE id IN (5, 6, 777)": "Objects Looked At: 2",
+		"EXPLAIN SELECT n FROM a":                               "Atomicity: consistent read across partitions",
+		"EXPLAIN UPDATE a SET n = 1":                            "Atomicity: atomic write across partitions",
+		"EXPLAIN UPDATE a SET n = 1 WHERE id IN (1, 2, 3, 4)":   "Atomicity: atomic write across partitions",
+		"EXPLAIN ANALYZE UPDATE a SET n = 1 WHERE id = 1":       "Rows Scanned: 1",
+		"EXPLAIN ANALYZE DELETE FROM a WHERE id IN (5, 6, 777)": "Rows Scanned: 2",
 	} {
 		for _, tx := range []*execute.Transaction{nil, b.x.Begin(execute.TransactionOptions{})} {
 			e, err := b.startIn(context.Background(), sql, tx)

@@ -82,11 +82,11 @@ const (
 func (p Provenance) String() string {
 	switch p {
 	case FromHome:
-		return "home"
+		return "computed"
 	case FromCache:
 		return "cached"
 	case FromOracle:
-		return "asked"
+		return "from the oracle"
 	}
 	return "unknown"
 }

@@ -50,9 +50,9 @@ func (x *explainer) insert(r *Insert) *node {
 	}
 	n := x.modifies(command.Create, r.Table, input)
 	if r.Table.Placement.Static {
-		n.say("Placement", r.Table.Placement.Policy+", home by hash: no round to the oracle")
+		n.say("Placement", r.Table.Placement.Policy+" (static: the partition is computed from the key)")
 	} else {
-		n.say("Placement", r.Table.Placement.Policy+" chooses, the oracle assigns: one round more, none where they share a group")
+		n.say("Placement", r.Table.Placement.Policy+" (dynamic: the oracle records the partition, in an extra round trip unless they share a Raft group)")
 	}
 	for i, row := range r.Rows[:min(len(r.Rows), 3)] {
 		if x.verbose {
@@ -95,7 +95,7 @@ func rowText(n *Insert, row []expr.Expr) string {
 		case x != nil:
 			parts = append(parts, c.Name+" = "+show(x))
 		case c.Serial:
-			parts = append(parts, c.Name+" = next of its sequence")
+			parts = append(parts, c.Name+" = next sequence value")
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -114,19 +114,20 @@ func setList(set []command.Assignment, name func(int) string) string {
 
 func (x *explainer) move(m *Move) *node {
 	n := over("Move", nil, x.find(m.Access, &m.Program, false))
-	to := "where the policy " + m.Table.Placement.Policy + " wants them"
+	to := "the partitions chosen by placement policy " + m.Table.Placement.Policy
 	if m.Partition != nil {
 		to = "partition " + show(m.Partition)
 	}
 	switch m.Pin {
 	case catalog.Pin:
-		to += ", and pinned there"
+		to += ", pinned"
 	case catalog.Unpin:
-		to += ", and not pinned any more"
+		to += ", unpinned"
 	}
 	n.on = expr.QuoteIdent(m.Table.Name)
 	if m.Groups {
-		n.title = "Move Groups " + m.Table.Placement.Group.Name
+		n.title = "Move Placement Groups"
+		n.say("Placement Group Name", m.Table.Placement.Group.Name)
 	}
 	n.say("To", to)
 	if x.facts == nil || m.Partition != nil {
@@ -139,7 +140,7 @@ func (x *explainer) move(m *Move) *node {
 	for _, f := range x.facts.Moves {
 		what := fmt.Sprintf("%s, %d bytes", plural(int(f.Objects), "object"), f.Bytes)
 		if m.Groups { // of each one row was read
-			what = plural(int(f.Objects), "group")
+			what = plural(int(f.Objects), "placement group")
 		}
 		moves = append(moves, fmt.Sprintf("%s, from partition %d to %d", what, f.From, f.To))
 	}
@@ -173,7 +174,7 @@ func (x *explainer) apart() (list []*node) {
 			n.label = fmt.Sprintf("InitPlan %d", i+1)
 		}
 		if s.Test != nil {
-			n.say("Test", expr.Excerpt(s.Test))
+			n.say("Subquery Test", expr.Excerpt(s.Test))
 		}
 		list = append(list, n)
 	}
@@ -244,13 +245,13 @@ func (r *Range) texts(column string) []string {
 	return parts
 }
 
-// wait is what happens where another has locked, in words.
+// wait returns the wait policy as SQL, with a leading space, or "" for the default.
 func (l *Lock) wait() string {
 	switch l.Wait {
 	case command.LockFails:
-		return "an error where another has locked"
+		return " NOWAIT"
 	case command.LockSkips:
-		return "without what others have locked"
+		return " SKIP LOCKED"
 	}
-	return "waiting for others"
+	return ""
 }

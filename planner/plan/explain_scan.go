@@ -34,7 +34,7 @@ func (x *explainer) scan(s *Scan) *node {
 	}
 	if s.Lock != nil && s.Above == nil {
 		n = over("LockRows", nil, n)
-		n.say("Lock", s.Lock.Mode.String()+", "+s.Lock.wait())
+		n.say("Lock", s.Lock.Mode.String()+s.Lock.wait())
 	}
 	if s.Limit != nil && (!s.Access.Single() || s.Joined != nil) {
 		n = over("Limit", nil, n)
@@ -64,7 +64,7 @@ func (x *explainer) joinedThere(left *node, a *Access, j *command.Join) *node {
 	if j.Where != nil {
 		n.say("Filter", expr.Excerpt(j.Where))
 	}
-	n.say("Placement", "joined in the partitions")
+	n.say("Placement", "co-located join within each partition")
 	return n
 }
 
@@ -120,7 +120,7 @@ func (x *explainer) find(a *Access, p *Program, reverse bool) *node {
 	case a.Lookup != nil:
 		n.byIndex(a.Lookup.Index.Name, a.Lookup.Keys, a.Lookup.Reverse)
 		if !a.All {
-			n.say("Key Cond", a.condition())
+			n.say("Primary Key Cond", a.condition())
 		}
 	case a.All && !p.KeyOrder:
 	case !a.All && len(a.Alternatives) == 0:

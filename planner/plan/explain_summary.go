@@ -19,46 +19,46 @@ func (p *Plan) summary(f *Facts, verbose, times bool) fields {
 		return list
 	}
 	if f.Keys > 0 {
-		say("Objects", fmt.Sprintf("%d named (%d cached, %d asked from the oracle, %d at home)", f.Keys, f.Cached, f.Asked, f.Home))
+		say("Key Count", fmt.Sprintf("%d (locations: %d computed, %d cached, %d from the oracle)", f.Keys, f.Home, f.Cached, f.Asked))
 	}
 	for _, o := range f.Objects {
-		at := "has no location"
+		at := "no partition assigned"
 		if !o.Location.IsZero() {
 			at = fmt.Sprintf("partition %d", o.Location.Partition)
 			if o.Location.Version > 0 {
 				at += fmt.Sprintf(", location version %d", o.Location.Version)
 			}
 		}
-		say("Object "+objectText(o), at+" ("+o.From.String()+")")
+		say("Key "+objectText(o), at+" ("+o.From.String()+")")
 	}
 	if f.Ranges > 0 {
-		say("Key Ranges", int64(f.Ranges))
+		say("Key Range Count", int64(f.Ranges))
 	}
 	if len(f.Index) > 0 {
-		say("Index Partitions", numbers(f.Index))
+		say("Index Partition IDs", numbers(f.Index))
 	}
 	if len(f.Together) > 0 {
-		say("Upheld In The Row's Partition", f.Together)
+		say("Enforced Within One Partition", f.Together)
 	}
 	if len(f.Apart) > 0 {
-		say("Upheld Across Partitions", f.Apart)
+		say("Enforced Across Partitions", f.Apart)
 	}
 	if len(f.Partitions) > 0 {
-		say("Partitions", numbers(f.Partitions))
+		say("Partition IDs", numbers(f.Partitions))
 		say("Atomicity", p.atomicity(f))
 	}
-	say("Rounds", int64(f.Rounds))
+	say("Round Trips", int64(f.Rounds))
 	if !f.Analyzed {
 		return list
 	}
 	say("Redirects", int64(f.Redirects))
 	say("Retries", int64(f.Retries))
-	say("Objects Looked At", f.Scanned)
+	say("Rows Scanned", f.Scanned)
 	say("Rows Sent By Partitions", f.Travelled)
 	if !times {
 		return list
 	}
-	say("Locating Time", ms(f.Locating))
+	say("Location Lookup Time", ms(f.Locating))
 	say("Planning Time", ms(f.Planning))
 	say("Execution Time", ms(f.Executing))
 	return list
@@ -84,7 +84,7 @@ func (p *Plan) types(say func(name string, value any)) {
 	for i, h := range p.Hidden {
 		name := fmt.Sprintf("$%d", len(p.Params)+i+1)
 		if h.Expr == nil {
-			say(name, "changes with outer rows, "+h.Type.String())
+			say(name, "set for each outer row, "+h.Type.String())
 		} else {
 			say(name, expr.Excerpt(h.Expr))
 		}
@@ -102,7 +102,7 @@ func (p *Plan) types(say func(name string, value any)) {
 func (p *Plan) atomicity(f *Facts) string {
 	if !p.severalSteps() && len(f.Apart) == 0 && (len(f.Index) == 0 || len(f.Partitions) == 1) || f.Analyzed && len(f.Partitions) == 1 { // else Prefix and Needed are of one step only
 		if f.Prefix {
-			return "one partition, the home of all rows"
+			return "one partition, determined by the key prefix"
 		}
 		if f.Needed <= 1 {
 			return "one partition"
@@ -110,18 +110,18 @@ func (p *Plan) atomicity(f *Facts) string {
 	}
 	switch r := p.Root.(type) {
 	case *Move:
-		return "found at one instant, moved in batches"
+		return "consistent read, then one move per batch"
 	case *Insert:
 		if _, reads := ScanOf(r.Source); reads {
-			return "read and written at one instant, all partitions or none"
+			return "consistent read and atomic write across partitions"
 		}
-		return "all partitions or none"
+		return "atomic write across partitions"
 	case *ModifyRows:
-		return "read and written at one instant, all partitions or none"
+		return "consistent read and atomic write across partitions"
 	case *Modify:
-		return "all partitions or none"
+		return "atomic write across partitions"
 	}
-	return "read at one instant"
+	return "consistent read across partitions"
 }
 
 // severalSteps reports whether a statement asks partitions for more than one scan or write.

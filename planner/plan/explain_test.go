@@ -34,11 +34,11 @@ func TestTextWithFacts(t *testing.T) {
 Limit  (cost=0.10..0.11 rows=1 width=8)
   ->  Index Scan using t_pkey on t  (cost=0.10..0.11 rows=1 width=8)
         Index Cond: (a = $1 AND b = 'k')
-Objects: 1 named (1 cached, 0 asked from the oracle, 0 at home)
-Object (1, k): partition 3, location version 17 (cached)
-Partitions: 3
+Key Count: 1 (locations: 0 computed, 1 cached, 0 from the oracle)
+Key (1, k): partition 3, location version 17 (cached)
+Partition IDs: 3
 Atomicity: one partition
-Rounds: 1`)
+Round Trips: 1`)
 	facts.Analyzed, facts.Rounds, facts.Redirects, facts.Rows, facts.Travelled, facts.Scanned = true, 2, 1, 1, 1, 1
 	facts.Planning, facts.Locating, facts.Executing = 12*time.Microsecond, 0, 3*time.Millisecond
 	facts.Stages = map[Stage]StageFacts{limit: {Rows: 1, First: 500 * time.Microsecond, Time: 2 * time.Millisecond}, scan: {Rows: 1, Time: time.Millisecond}}
@@ -47,16 +47,16 @@ Rounds: 1`)
 Limit (actual time=0.500..2.000 rows=1 loops=1)
   ->  Index Scan using t_pkey on t (actual time=0.000..1.000 rows=1 loops=1)
         Index Cond: (a = $1 AND b = 'k')
-Objects: 1 named (1 cached, 0 asked from the oracle, 0 at home)
-Object (1, k): partition 3, location version 17 (cached)
-Partitions: 3
+Key Count: 1 (locations: 0 computed, 1 cached, 0 from the oracle)
+Key (1, k): partition 3, location version 17 (cached)
+Partition IDs: 3
 Atomicity: one partition
-Rounds: 2
+Round Trips: 2
 Redirects: 1
 Retries: 0
-Objects Looked At: 1
+Rows Scanned: 1
 Rows Sent By Partitions: 1
-Locating Time: 0.000 ms
+Location Lookup Time: 0.000 ms
 Planning Time: 0.012 ms
 Execution Time: 3.000 ms`)
 	p.Format, facts.Analyzed = JSONFormat, false
@@ -81,7 +81,7 @@ Execution Time: 3.000 ms`)
         }
       ]
     },
-    "Rounds": 1
+    "Round Trips": 1
   }
 ]`)
 	p.Format = YAMLFormat
@@ -100,7 +100,7 @@ Execution Time: 3.000 ms`)
         Relation Name: "t"
         Alias: "t"
         Index Cond: "(a = $1 AND b = 'k')"
-  Rounds: 1`)
+  Round Trips: 1`)
 }
 
 // TestTextOfMove guards the dry run of MOVE.
@@ -110,12 +110,12 @@ func TestTextOfMove(t *testing.T) {
 	p := &Explain{NoCosts: true, Plan: &Plan{Tag: "MOVE", Root: &Move{Table: table, Access: &Access{Table: table, All: true}}}}
 	got := strings.Join(p.Text(&Facts{Moves: []FactMove{{From: 1, To: 2, Objects: 3, Bytes: 400}}, Partitions: []object.PartitionID{1, 2}, Needed: 2}), "\n")
 	want := `Move on t
-  To: where the policy list wants them
+  To: the partitions chosen by placement policy list
   Moves: 3 objects, 400 bytes, from partition 1 to 2
   ->  Seq Scan on t
-Partitions: 1, 2
-Atomicity: found at one instant, moved in batches
-Rounds: 0`
+Partition IDs: 1, 2
+Atomicity: consistent read, then one move per batch
+Round Trips: 0`
 	if got != want {
 		t.Errorf("%s\nwant:\n%s", got, want)
 	}

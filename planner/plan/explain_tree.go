@@ -152,7 +152,7 @@ func (x *explainer) nodeOf(s Stage) *node {
 		var locks []string
 		for _, t := range s.Tables[:s.Locked()] {
 			l := t.Scan.Lock
-			locks = append(locks, l.Mode.String()+" OF "+cmp.Or(t.Scan.Access.Alias, t.Scan.Table.Name)+", "+l.wait())
+			locks = append(locks, l.Mode.String()+" OF "+cmp.Or(t.Scan.Access.Alias, t.Scan.Table.Name)+l.wait())
 		}
 		n.say("Lock", strings.Join(locks, "; "))
 		return n
@@ -283,7 +283,7 @@ func (x *explainer) aggregate(s *Aggregate) *node {
 		n.tell("Partial Mode", "Finalize")
 	}
 	if s.Sets != nil {
-		n.say("Grouping Sets", int64(len(s.Sets)))
+		n.say("Grouping Set Count", int64(len(s.Sets)))
 	}
 	if s.GroupCount > 0 {
 		x.used(n, s)
@@ -335,14 +335,14 @@ func (x *explainer) join(s *Join) *node {
 		n.works(left.rows+right.rows, false)
 		n.say("Hash Cond", pairs(s.LeftKeys, s.RightKeys))
 		if f := s.Filter; f != nil {
-			n.say("Bloom Filter", expr.Excerpt(f.Param)+" of "+expr.Excerpt(s.RightKeys[f.Key]))
+			n.say("Bloom Filter", expr.Excerpt(f.Param)+" built from "+expr.Excerpt(s.RightKeys[f.Key]))
 		}
 	default:
 		n.rows = left.rows * right.rows
 		n.works(n.rows, false)
 	}
 	if f := s.RightFilter; f != nil {
-		n.say("Bloom Filter", expr.Excerpt(f.Param)+" of "+expr.Excerpt(s.LeftKeys[f.Key]))
+		n.say("Bloom Filter", expr.Excerpt(f.Param)+" built from "+expr.Excerpt(s.LeftKeys[f.Key]))
 	}
 	n.joins(s.Kind, s.Cond)
 	x.estimated(n, s)

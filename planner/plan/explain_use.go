@@ -40,7 +40,7 @@ func (x *explainer) wentOver(n *node, s *Join) {
 	if x.facts == nil || x.facts.Stages[s].Use.LookedUp == 0 {
 		return
 	}
-	n.say("Hash Join After Rows", x.facts.Stages[s].Use.LookedUp)
+	n.say("Rows Before Switch To Hash Join", x.facts.Stages[s].Use.LookedUp)
 	hash := over("Hash", nil, x.stage(s.Whole.Stage))
 	x.used(hash, s)
 	n.inputs = append(n.inputs, hash)

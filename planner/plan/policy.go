@@ -6,7 +6,7 @@ import (
 )
 
 // ChangePolicy makes, changes or drops a placement policy that is a program. The
-// plan's tag says which: CREATE POLICY, ALTER POLICY or DROP POLICY.
+// plan's tag says which: CREATE PLACEMENT POLICY, ALTER PLACEMENT POLICY or DROP PLACEMENT POLICY.
 type ChangePolicy struct {
 	Change catalog.PolicyChange
 	// Missing says that there is no policy of the name Change.Policy.Name, which IF
@@ -17,9 +17,9 @@ type ChangePolicy struct {
 // ChangePartition replaces the limits of a partition.
 type ChangePartition struct{ Change catalog.PartitionChange }
 
-// MissingPolicyNotice is what DROP POLICY IF EXISTS says of a policy that does not.
+// MissingPolicyNotice is what DROP PLACEMENT POLICY IF EXISTS says of a policy that does not.
 func MissingPolicyNotice(policy string) Notice {
-	return Notice{Code: "00000", Message: `policy "` + policy + `" does not exist, skipping`}
+	return Notice{Code: "00000", Message: `placement policy "` + policy + `" does not exist, skipping`}
 }
 
 // PlacementHistory is the stage of SHOW PLACEMENT HISTORY: the leaf that produces the

@@ -78,7 +78,7 @@ type Move struct {
 }
 
 // Initializer is an optional ability of a Policy: it takes options of its own, those
-// of CREATE POLICY ... WITH (...) and of the configuration file.
+// of CREATE PLACEMENT POLICY ... WITH (...) and of the configuration file.
 type Initializer interface {
 	// Initialize is called once, before all else. An error is an *OptionError where an
 	// option is wrong.

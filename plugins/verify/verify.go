@@ -21,7 +21,7 @@ import (
 type Config struct {
 	// Program is the path of the policy's program. Required.
 	Program string
-	// Options are the policy's own (CREATE POLICY ... WITH); Table is the table that it
+	// Options are the policy's own (CREATE PLACEMENT POLICY ... WITH); Table is the table that it
 	// is asked about, with TableOptions (WITH of CREATE TABLE). The zero Table has a key
 	// and columns country, tenant and amount.
 	Options      map[string]string
@@ -176,7 +176,7 @@ const (
 
 func (t *trial) run(ctx context.Context) {
 	t.group = "The start"
-	if !t.check("starts and says who it is", "CREATE POLICY fails.", func() (string, error) { return t.start(ctx) }) {
+	if !t.check("starts and says who it is", "CREATE PLACEMENT POLICY fails.", func() (string, error) { return t.start(ctx) }) {
 		return
 	}
 	if !t.check("accepts the table's options", "CREATE TABLE fails.", func() (string, error) { return t.configure(ctx) }) {

@@ -101,7 +101,7 @@ func runPlacements(r *reporter, o options) {
 	defer conn.Close(context.Background())
 	p := &placements{reporter: r, options: o, system: s, nodes: nodes, conn: conn, cluster: cluster}
 	for _, name := range []string{"home", "geo", "tenant", "rooms"} {
-		p.exec(fmt.Sprintf("CREATE POLICY %s FROM '%s-policy'", name, name))
+		p.exec(fmt.Sprintf("CREATE PLACEMENT POLICY %s FROM '%s-policy'", name, name))
 	}
 	if slices.Contains(o.only, policyInserts) {
 		p.inserts()

@@ -158,7 +158,7 @@ func (p *placements) readsOfOne(table string) float64 {
 			p.Fatal(err)
 		}
 		for _, line := range lines {
-			if asked, found := strings.CutPrefix(line, "Partitions: "); found && !strings.Contains(asked, ",") {
+			if asked, found := strings.CutPrefix(line, "Partition IDs: "); found && !strings.Contains(asked, ",") {
 				one++
 			}
 		}

@@ -112,7 +112,7 @@ func compareJoined(t *testing.T, conn *pgx.Conn, query string, tenant int) int {
 	if got, want := answer(t, conn, together), answer(t, conn, apart); got != want {
 		t.Errorf("in a transaction: %v\n%s\nlive together: %s\napart:         %s", tenant > 0, together, got, want)
 	}
-	if strings.Contains(answer(t, conn, "EXPLAIN "+together), "joined in the partitions") {
+	if strings.Contains(answer(t, conn, "EXPLAIN "+together), "co-located join") {
 		return 1
 	}
 	return 0

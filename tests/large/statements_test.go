@@ -194,7 +194,7 @@ func lookedAt(t *testing.T, conn *pgx.Conn, sql string) (int, string) {
 	}
 	looked := 5000
 	for _, line := range plan {
-		_, _ = fmt.Sscanf(line, "Objects Looked At: %d", &looked)
+		_, _ = fmt.Sscanf(line, "Rows Scanned: %d", &looked)
 	}
 	return looked, strings.Join(plan, "\n")
 }

@@ -111,7 +111,7 @@ func TestKeysAreData(t *testing.T) {
 	s.run("postgres", "CREATE TABLE placed (id int PRIMARY KEY, region text) WITH (placement = 'list', 'list.column' = 'region', 'list.map' = 'SECRET:3', 'list.default' = 1)",
 		"INSERT INTO placed VALUES (1, 'SECRET')", "ALTER TABLE placed ENABLE ROW LEVEL SECURITY", "GRANT SELECT ON placed TO reader")
 	s.hides("artition 3", "reader", "", "EXPLAIN SELECT * FROM placed WHERE id = 1")
-	s.hides("Partitions: 3", "reader", "", "EXPLAIN SELECT * FROM placed WHERE id = 1")
+	s.hides("Partition IDs: 3", "reader", "", "EXPLAIN SELECT * FROM placed WHERE id = 1")
 
 	t.Log("errors")
 	s.run("postgres", "CREATE TABLE child (hidden text PRIMARY KEY, nick text NOT NULL REFERENCES t (nick) ON DELETE SET NULL)", "INSERT INTO child VALUES ('SECRET', 'bob')")
@@ -254,7 +254,7 @@ func TestPrivilegesOfPlacementStatements(t *testing.T) {
 		{"ALTER TABLE s.t SET (move_limit = 5)", "holder"},
 		{"SELECT ssmr.check_table('s.t')", "holder"},
 		{"ALTER PARTITION 1 SET (labels = 'disk=ssd')", "admin"},
-		{"DROP POLICY IF EXISTS missing", "admin"},
+		{"DROP PLACEMENT POLICY IF EXISTS missing", "admin"},
 		{"SELECT * FROM ssmr.locks", "watcher"},
 		{"SELECT * FROM ssmr.groups", "watcher"},
 		{"SELECT * FROM ssmr.replicas", "watcher"},

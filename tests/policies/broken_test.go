@@ -42,14 +42,14 @@ func TestBrokenPolicies(t *testing.T) {
 	cluster := harness.Start(t, 3, "--plugins-dir", dir, "--plugins-health-interval", "100ms", "--plugins-log-lines", "5")
 	mark := fmt.Sprintf("mark-%d", os.Getpid())
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY broken FROM 'good' WITH (mark = '"+mark+"')")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY broken FROM 'good' WITH (mark = '"+mark+"')")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'broken')")
 	var next atomic.Int64
 	var rows int64
 	for _, mode := range modes {
 		t.Run(mode.name, func(t *testing.T) {
 			before, restarts := counter(t, conn, "policy_fall_backs"), number(t, conn, allRestarts)
-			harness.MustExec(t, conn, "ALTER POLICY broken USING '"+mode.name+"'")
+			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY broken USING '"+mode.name+"'")
 			awaitProgram(t, conn, mode.name)
 			l := begin(t, cluster.Nodes, &next)
 			l.await(300)
@@ -70,7 +70,7 @@ func TestBrokenPolicies(t *testing.T) {
 				until(t, "it is started again", func() bool { return number(t, conn, allRestarts) > restarts })
 			}
 
-			harness.MustExec(t, conn, "ALTER POLICY broken USING 'good'")
+			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY broken USING 'good'")
 			for _, n := range cluster.Nodes {
 				client := harness.Connect(t, n)
 				until(t, "the policy places again through "+n.Name, func() bool {
@@ -101,7 +101,7 @@ func TestPlacementIsCanceled(t *testing.T) {
 	install(t, dir, "deaf")
 	cluster := harness.Start(t, 1, "--plugins-dir", dir, "--plugins-start-timeout", "1m")
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY broken FROM 'deaf'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY broken FROM 'deaf'")
 	const sql = "CREATE TABLE t (id int PRIMARY KEY) WITH (placement = 'broken')"
 	began := time.Now()
 	harness.MustExec(t, conn, "SET statement_timeout = '1s'")

@@ -22,7 +22,7 @@ func TestSwapUnderLoad(t *testing.T) {
 	install(t, dir, "v1", "v2", "ends")
 	cluster := harness.Start(t, 3, "--plugins-dir", dir, "--plugins-call-timeout", "20s", "--plugins-health-interval", "10s")
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY swapped FROM 'v1'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY swapped FROM 'v1'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'swapped')")
 	runs := func(version string) bool {
 		return number(t, conn, "SELECT count(*) FROM ssmr.policies WHERE name = 'swapped' AND state = 'ready' AND version = $1", version) == 3
@@ -32,11 +32,11 @@ func TestSwapUnderLoad(t *testing.T) {
 	l := begin(t, cluster.Nodes, &next)
 	for range 3 {
 		for _, version := range []string{"v2", "v1"} {
-			harness.MustExec(t, conn, "ALTER POLICY swapped USING '"+version+"'")
+			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY swapped USING '"+version+"'")
 			l.await(30)
 			until(t, "all nodes run "+version, func() bool { return runs(version) })
-			refused(t, conn, "55000", "cannot be started", "ALTER POLICY swapped USING 'ends'")
-			refused(t, conn, "58P01", "there is no program", "ALTER POLICY swapped USING 'none'")
+			refused(t, conn, "55000", "cannot be started", "ALTER PLACEMENT POLICY swapped USING 'ends'")
+			refused(t, conn, "58P01", "there is no program", "ALTER PLACEMENT POLICY swapped USING 'none'")
 			l.await(30)
 			if !runs(version) {
 				t.Errorf("a change that was refused has ended %s", version)
@@ -53,9 +53,9 @@ func TestSwapUnderLoad(t *testing.T) {
 	if got := number(t, conn, "SELECT count(*) FROM t WHERE _partition <> 2"); got != 0 {
 		t.Errorf("%d objects are not where the policy has placed them", got)
 	}
-	refused(t, conn, "2BP01", "t", "DROP POLICY swapped")
+	refused(t, conn, "2BP01", "t", "DROP PLACEMENT POLICY swapped")
 	harness.MustExec(t, conn, "DROP TABLE t")
-	harness.MustExec(t, conn, "DROP POLICY swapped")
+	harness.MustExec(t, conn, "DROP PLACEMENT POLICY swapped")
 	until(t, "the policy is gone", func() bool { return number(t, conn, "SELECT count(*) FROM ssmr.policies WHERE name = 'swapped'") == 0 })
 	until(t, "its programs are gone", func() bool { return running(dir+"/v") == 0 })
 }
@@ -80,10 +80,10 @@ func TestNodeWithoutProgram(t *testing.T) {
 		n.WaitReady(limit)
 	}
 	conn := harness.Connect(t, n1)
-	refused(t, harness.Connect(t, n3), "58P01", "plugins.dir", "CREATE POLICY somewhere FROM 'v1'")
-	refused(t, harness.Connect(t, n2), "55000", "SHA-256", "CREATE POLICY somewhere FROM 'v1'")
-	refused(t, conn, "55000", "SHA-256", "CREATE POLICY somewhere FROM 'v1' WITH (sha256 = '"+strings.Repeat("0b", 32)+"')")
-	harness.MustExec(t, conn, "CREATE POLICY somewhere FROM 'v1'")
+	refused(t, harness.Connect(t, n3), "58P01", "plugins.dir", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
+	refused(t, harness.Connect(t, n2), "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
+	refused(t, conn, "55000", "SHA-256", "CREATE PLACEMENT POLICY somewhere FROM 'v1' WITH (sha256 = '"+strings.Repeat("0b", 32)+"')")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY somewhere FROM 'v1'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'somewhere')")
 	state := func(node string) string {
 		return text(t, conn, "SELECT coalesce(min(concat(state, ' ', error)), '') FROM ssmr.policies WHERE name = 'somewhere' AND node = $1", node)
@@ -126,7 +126,7 @@ func TestNothingIsLeft(t *testing.T) {
 	cluster := harness.Start(t, 1, "--plugins-dir", dir)
 	n := cluster.Nodes[0]
 	conn := harness.Connect(t, n)
-	harness.MustExec(t, conn, "CREATE POLICY kept FROM 'v1'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY kept FROM 'v1'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'kept')")
 	const which = "SELECT pid FROM ssmr.policies WHERE name = 'kept'"
 	sockets := func() int {

@@ -20,7 +20,7 @@ func TestRulesHold(t *testing.T) {
 	install(t, dir, "good")
 	cluster := harness.Start(t, 3, "--plugins-dir", dir)
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY two FROM 'good'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY two FROM 'good'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'two')")
 	var next atomic.Int64
 	l := begin(t, cluster.Nodes, &next)
@@ -60,7 +60,7 @@ func TestReadsCallNoPolicy(t *testing.T) {
 	install(t, dir, "good")
 	cluster := harness.Start(t, 1, "--plugins-dir", dir)
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY two FROM 'good'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY two FROM 'good'")
 	harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (placement = 'two')")
 	before := counter(t, conn, "policy_calls")
 	harness.MustExec(t, conn, "INSERT INTO t SELECT i, i FROM generate_series(1, 100) AS s(i)")
@@ -88,7 +88,7 @@ func TestGroupsArePlacedOnce(t *testing.T) {
 	install(t, dir, "good")
 	cluster := harness.Start(t, 1, "--plugins-dir", dir)
 	conn := harness.Connect(t, cluster.Nodes[0])
-	harness.MustExec(t, conn, "CREATE POLICY two FROM 'good'")
+	harness.MustExec(t, conn, "CREATE PLACEMENT POLICY two FROM 'good'")
 	harness.MustExec(t, conn, "CREATE TABLE message (room int, id bigserial, PRIMARY KEY (room, id)) WITH (placement = 'two', 'placement.group' = 'room')")
 	before := counter(t, conn, "policy_calls")
 	for room := range 3 {

@@ -178,13 +178,13 @@ func (w *World) ChangePolicy(_ context.Context, change catalog.PolicyChange) err
 	}
 	switch {
 	case change.Base == 0 && old != 0:
-		return pgerror.New(pgerror.DuplicateObject, "policy \"%s\" already exists", name)
+		return pgerror.New(pgerror.DuplicateObject, "placement policy \"%s\" already exists", name)
 	case change.Base != old:
-		return pgerror.New(pgerror.SerializationFailure, "policy \"%s\" has been changed", name)
+		return pgerror.New(pgerror.SerializationFailure, "placement policy \"%s\" has been changed", name)
 	}
 	for _, t := range w.catalog.Tables {
 		if change.Drop && t.Placement.Policy == name {
-			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop policy \"%s\" because tables are placed by it", name).
+			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy \"%s\" because tables are placed by it", name).
 				WithDetail("table %s is placed by it", t.Name)
 		}
 	}

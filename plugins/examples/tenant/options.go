@@ -15,7 +15,7 @@ const (
 	bigOption    = "tenant.big"
 )
 
-// newOption is the policy's own: CREATE POLICY ... WITH (new = 'load').
+// newOption is the policy's own: CREATE PLACEMENT POLICY ... WITH (new = 'load').
 const newOption = "new"
 
 // ownLabel is the label of a partition that belongs to one tenant.

@@ -46,9 +46,9 @@ const (
 
 type DescribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name that CREATE POLICY gives the policy.
+	// The name that CREATE PLACEMENT POLICY gives the policy.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Options of CREATE POLICY ... WITH (...) and of the configuration file.
+	// Options of CREATE PLACEMENT POLICY ... WITH (...) and of the configuration file.
 	Options       map[string]string `protobuf:"bytes,2,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

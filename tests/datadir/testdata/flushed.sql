@@ -99,7 +99,7 @@ CREATE MATERIALIZED VIEW shop.totals AS SELECT customer, sum(amount) AS total FR
 -- Partitions, placement policies, placement groups, moves and pins.
 ALTER PARTITION 1 SET (labels = 'region=eu');
 ALTER PARTITION 2 SET (labels = 'region=eu,disk=ssd', capacity = '10GB');
-CREATE POLICY last FROM 'policy-last';
+CREATE PLACEMENT POLICY last FROM 'policy-last';
 CREATE TABLE hashed (id integer PRIMARY KEY);
 INSERT INTO hashed SELECT generate_series(1, 8);
 MOVE hashed WHERE id = 1 TO PARTITION 1;
