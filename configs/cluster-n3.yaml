@@ -1,18 +1,21 @@
-# Node n3 of a cluster of three on one machine. Start the three, in any order:
+# Node n3 of a three-node cluster on one machine. Start the nodes in any order:
 #   ssmr-server --config configs/cluster-n1.yaml
 #   ssmr-server --config configs/cluster-n2.yaml
 #   ssmr-server --config configs/cluster-n3.yaml
-# The cluster forms itself when its nodes have met. It serves as long as two live.
+# The cluster forms automatically once the nodes can reach each other.
+# It stays available as long as two of them are running.
 
 node: n3
 data-dir: ./ssmr-data-n3
-listen: 127.0.0.1:5435        # PostgreSQL protocol
+listen: 127.0.0.1:5435        # for PostgreSQL clients
 partitions: 4
 
 cluster:
   name: demo
-  nodes:                      # the same in all files; addresses of the cluster ports.
-    - name: n1                # Beyond one machine they need certificates: docs/security.md
+  # This list must be the same on all nodes. The addresses are for traffic between nodes.
+  # Nodes on different machines also need certificates; see docs/security.md.
+  nodes:
+    - name: n1
       address: 127.0.0.1:5441
     - name: n2
       address: 127.0.0.1:5442

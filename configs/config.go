@@ -8,29 +8,31 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Config is a whole, valid configuration.
+// Config is the complete, validated configuration of a node.
 type Config struct {
-	Node       object.NodeID
-	DataDir    string
-	Listen     string // host:port for clients
-	Partitions int    // of a new cluster
-	Groups     int    // Raft groups that these share; 0: as few as can be
-	// DebugListen is where profiles are served; empty for nowhere.
+	Node    object.NodeID
+	DataDir string
+	Listen  string // host:port for PostgreSQL clients
+	// Partitions and RaftGroups are only used when the cluster is created. If RaftGroups is 0,
+	// the cluster gets the minimum number of Raft groups for its number of nodes.
+	Partitions int
+	RaftGroups int
+	// DebugListen is the address of the pprof server. If it is empty, profiling is disabled.
 	DebugListen string
-	// Database is the name of the first database; empty: every name that CREATE DATABASE has given to no other.
+	// Database is the name of the initial database. If it is empty, clients reach that database
+	// under any name that no other database has.
 	Database string
-	// Isolation is the isolation level of transactions that ask for none.
+	// Isolation is the default transaction isolation level, in lower case.
 	Isolation string
 
 	Cluster Cluster
 	TLS     TLS
-	// Access says who may enter, and by what proof.
+	// Access holds the client authentication rules.
 	Access auth.Rules
-	// Insecure allows what lets others in without any proof.
+	// Insecure lets the node start even if other machines could connect without authentication.
 	Insecure bool
 	Log      Log
-	// Audit says where logins, and changes of the schema and of roles, are logged: off, log (with
-	// all else), or the path of a file.
+	// Audit is the destination of the audit log: "off", "log" for the server log, or a file path.
 	Audit   string
 	Limits  Limits
 	Storage Storage
@@ -39,34 +41,35 @@ type Config struct {
 	Trace   Trace
 }
 
-// Cluster says which nodes form the cluster.
+// Cluster describes the cluster that the node belongs to.
 type Cluster struct {
 	Name string
-	// Nodes is empty for a database of one node.
+	// Nodes lists all nodes, including this one. It is empty for a single-node database.
 	Nodes []Node
-	// Listen is where the cluster port is opened; empty for the node's address in
-	// Nodes. They differ where the others reach it through something in between.
+	// Listen is the address on which this node accepts other nodes. It defaults to the node's
+	// address in Nodes. Set it if the other nodes connect through a proxy or NAT.
 	Listen string
-	// Leadership is follow (it goes to the node that most commands come from) or stay.
+	// Leadership is "follow" if Raft leadership moves to the node that sends the most commands,
+	// and "stay" if it does not.
 	Leadership string
 }
 
-// Node is one node of the cluster and the address of its cluster port.
+// Node is a cluster member and the address at which the other nodes reach it.
 type Node struct {
 	Name    object.NodeID
 	Address string // host:port
 }
 
-// TLS names the files by which this node proves who it is, and trusts others; all are empty
-// where there is no TLS.
+// TLS holds the paths of the node's certificate files. All fields are empty if TLS is disabled.
+// Use Config.TLSFiles to get the effective paths.
 type TLS struct {
 	Dir                  string
 	CA, Certificate, Key string
 }
 
-// Files are the paths of the authorities, of the node's certificate and of its key; ok is
-// false where there is no TLS.
-func (c *Config) Files() (ca, certificate, key string, ok bool) {
+// TLSFiles returns the paths of the CA certificates, the node's certificate and its private key.
+// Paths that are not set explicitly default to files in TLS.Dir. ok is false if TLS is disabled.
+func (c *Config) TLSFiles() (ca, certificate, key string, ok bool) {
 	ca, certificate, key = c.TLS.CA, c.TLS.Certificate, c.TLS.Key
 	if c.TLS.Dir != "" {
 		inDir := func(path *string, name string) {
@@ -81,40 +84,40 @@ func (c *Config) Files() (ca, certificate, key string, ok bool) {
 	return ca, certificate, key, certificate != ""
 }
 
-// Log says how the server logs.
+// Log configures the server log.
 type Log struct {
 	Format string // text or json
 	Level  string // debug, info, warn or error
 }
 
-// Limits bounds what clients can ask for.
+// Limits restricts the resources that the node and its clients may use.
 type Limits struct {
-	// Memory is what the whole process may use.
+	// Memory is the memory limit of the whole process.
 	Memory       Memory
 	Connections  int
 	MessageBytes int64
-	// SortBytes bounds what one statement may hold in memory to sort, group or
-	// remove duplicates.
+	// SortBytes is the memory that one sort, aggregation or join may use before it spills to disk.
 	SortBytes int64
-	// TemporaryBytes bounds what statements that need more than that have on disk together.
+	// TemporaryBytes limits the total size of the temporary files of all statements.
 	TemporaryBytes int64
-	// TransactionBytes bounds what a transaction, or one statement outside of one, keeps on
-	// its client's node.
+	// TransactionBytes limits the memory that a transaction uses on the node that its client
+	// is connected to. It also applies to implicit transactions.
 	TransactionBytes int64
-	// LocationCacheBytes bounds the node's cache of object locations.
+	// LocationCacheBytes is the size of the node's cache of object locations.
 	LocationCacheBytes int64
-	// SnapshotAge is how long a READ ONLY transaction may read its snapshot.
+	// SnapshotAge is how long a READ ONLY transaction may use its snapshot.
 	SnapshotAge time.Duration
 }
 
-// Memory is a number of bytes, or a share of what there is.
+// Memory is an amount of memory, given in bytes or as a percentage of the available memory.
 type Memory struct {
 	Bytes   int64
-	Percent int // where Bytes is 0
+	Percent int // used if Bytes is 0
 }
 
-// Of returns the bytes, where a process can have so many; 0: that is not known.
-func (m Memory) Of(available int64) int64 {
+// Resolve returns the amount in bytes, given the memory that is available to the process.
+// If available is 0, meaning unknown, 8 GiB is assumed.
+func (m Memory) Resolve(available int64) int64 {
 	if m.Bytes > 0 {
 		return m.Bytes
 	}
@@ -124,52 +127,53 @@ func (m Memory) Of(available int64) int64 {
 	return available / 100 * int64(m.Percent)
 }
 
-// Storage sizes the node's stores.
+// Storage configures the node's storage engine.
 type Storage struct {
 	CacheBytes    int64
 	MemtableBytes int64
-	// CompareInterval is the pause between two background comparisons of the replicas' checksums.
+	// CompareInterval is the pause between background comparisons of the replicas' checksums.
 	CompareInterval time.Duration
 }
 
-// Timing sets time-outs.
+// Timing holds the node's timeouts.
 type Timing struct {
-	Heartbeat time.Duration // a follower that hears nothing for so long starts an election
-	// LeaderWait is how long a statement waits while a partition, or the oracle, is without a
-	// leader. Elections take two to three times Heartbeat.
+	// Heartbeat is how long a follower waits without hearing from the leader before it starts
+	// an election.
+	Heartbeat time.Duration
+	// LeaderWait is how long a statement waits for a partition or the oracle to get a leader.
+	// An election takes two to three times Heartbeat.
 	LeaderWait time.Duration
-	Drain      time.Duration // how long running statements may go on after SIGTERM
+	// Drain is how long running statements may continue after SIGTERM.
+	Drain time.Duration
 }
 
-// Trace says where what commands touch is recorded, for ssmr-server plugin simulate.
+// Trace configures the workload trace that "ssmr-server plugin simulate" replays.
 type Trace struct {
-	File string // empty: nowhere
-	// SizeBytes bounds what is kept of it.
-	SizeBytes int64
+	File      string // empty if tracing is disabled
+	SizeBytes int64  // maximum total size of the trace files
 }
 
-// Plugins says where placement policies that are programs of their own are found, and
-// what they may take.
+// Plugins configures placement plugins, which are placement policies that run as separate processes.
 type Plugins struct {
-	// Dir is the folder of their programs; empty for "plugins" beside the data folder.
+	// Dir is the directory of the plugin executables. Use Config.PluginsDir to apply the default.
 	Dir string
-	// OnUse has a program started when it is asked first, not with the server.
-	OnUse bool
-	// Env names the variables of the server's environment that they get.
+	// StartOnUse delays the start of a plugin until it is first called.
+	StartOnUse bool
+	// Env lists the names of the environment variables that the server passes on to plugins.
 	Env            []string
-	CallTimeout    time.Duration // of one call, from question to answer
+	CallTimeout    time.Duration
 	StartTimeout   time.Duration
-	HealthInterval time.Duration // between two health checks
-	LogLines       int           // of one policy that are logged in a second
-	// SHA256 holds, by the names of programs, checksums that they must have, in
-	// lower-case hexadecimal.
+	HealthInterval time.Duration // interval between health checks
+	LogLines       int           // maximum number of lines logged per plugin and second
+	// SHA256 maps the file names of plugins to their expected checksums, in lower-case hexadecimal.
 	SHA256 map[string]string
-	// Options are, by the names of policies, options of their own; those of CREATE
-	// POLICY go before them.
+	// Options maps policy names to options for the plugin. Options given in CREATE PLACEMENT
+	// POLICY take precedence.
 	Options map[string]map[string]string
 }
 
-// PluginsDir is the folder of plugins' programs.
+// PluginsDir returns the directory of the plugin executables. It defaults to "plugins" next to
+// the data directory.
 func (c *Config) PluginsDir() string {
 	if c.Plugins.Dir != "" {
 		return c.Plugins.Dir

@@ -41,11 +41,11 @@ func TestFileNamedByVariable(t *testing.T) {
 		t.Errorf("got %+v, %v", c, err)
 	}
 	if c, err := load(t, "node: other\n", env); err != nil || c.Node != "other" {
-		t.Errorf("the flag goes first: got %+v, %v", c, err)
+		t.Errorf("--config must override SSMR_CONFIG: got %+v, %v", c, err)
 	}
 }
 
-func TestErrorsNameTheKeyAndWhatIsAllowed(t *testing.T) {
+func TestErrorsNameSettingAndValidValues(t *testing.T) {
 	nodes := "cluster: {nodes: [{name: n1, address: '127.0.0.1:1'}, {name: n2, address: '127.0.0.1:2'}]}\n"
 	cases := []struct {
 		yaml string
@@ -53,15 +53,19 @@ func TestErrorsNameTheKeyAndWhatIsAllowed(t *testing.T) {
 		args []string
 		want []string
 	}{
-		{yaml: "partitons: 4\n", want: []string{`unknown key "partitons"`, "partitions"}},
-		{yaml: "log: text\n", want: []string{`unknown key "log"`, "log.format"}},
+		{yaml: "partitons: 4\n", want: []string{`unknown setting "partitons"`, "partitions"}},
+		{yaml: "log: text\n", want: []string{`unknown setting "log"`, "log.format"}},
 		{yaml: "partitions: many\n", want: []string{`"partitions"`, `"many"`, "1 to 1024", "file "}},
 		{yaml: "partitions: 0\n", want: []string{`"partitions"`, "0", "1 to 1024"}},
 		{yaml: "partitions: 2.5\n", want: []string{`"partitions"`, "2.5"}},
-		{yaml: "partitions: 4\ngroups: 5\n", want: []string{`"groups"`, "5", "partitions (4)"}},
-		{yaml: "groups: -1\n", want: []string{`"groups"`, "-1", "from 0"}},
+		{yaml: "partitions: 4\nraft-groups: 5\n", want: []string{`"raft-groups"`, "5", "partitions (4)"}},
+		{yaml: "raft-groups: -1\n", want: []string{`"raft-groups"`, "-1", "from 0"}},
+		{yaml: "groups: 2\n", want: []string{`"groups"`, `renamed to "raft-groups"`}},
+		{env: []string{"SSMR_GROUPS=2"}, want: []string{"renamed to SSMR_RAFT_GROUPS"}},
+		{args: []string{"--groups", "2"}, want: []string{"renamed to --raft-groups"}},
+		{yaml: "tls: {ca: ca.crt}\n", want: []string{`"tls.ca" requires`}},
 		{yaml: "cluster: {leadership: none}\n", want: []string{`"cluster.leadership"`, "follow or stay"}},
-		{yaml: "partitions: [1]\n", want: []string{`"partitions"`, "whole number"}},
+		{yaml: "partitions: [1]\n", want: []string{`"partitions"`, "integer"}},
 		{yaml: "limits: {memory: 95%}\n", want: []string{`"limits.memory"`, "95%", "5% to 90%"}},
 		{yaml: "limits: {memory: 1MiB}\n", want: []string{`"limits.memory"`, "256MiB"}},
 		{yaml: "storage: {cache: 12}\n", want: []string{`"storage.cache"`, "12", "size"}},
@@ -83,7 +87,7 @@ func TestErrorsNameTheKeyAndWhatIsAllowed(t *testing.T) {
 		{yaml: "cluster: {nodes: [{name: n1, address: 'a:1'}, {name: n1, address: 'a:2'}]}\n", want: []string{"twice"}},
 		{yaml: "plugins: {sha256: {geo: abc}}\n", want: []string{`"plugins.sha256"`, "hexadecimal", "file "}},
 		{yaml: "plugins: {options: {geo: 5}}\n", want: []string{`"plugins.options"`, "{policy: {option: value}}"}},
-		{yaml: "plugins: {option: {geo: {a: b}}}\n", want: []string{`unknown key "plugins.option.geo.a"`}},
+		{yaml: "plugins: {option: {geo: {a: b}}}\n", want: []string{`unknown setting "plugins.option.geo.a"`}},
 		{yaml: "plugins: {env: [A=B]}\n", want: []string{`"plugins.env"`, "NAME,NAME"}},
 		{args: []string{"--plugins-start", "later"}, want: []string{`"plugins.start"`, "boot or use"}},
 		{args: []string{"--plugins-sha256", "geo"}, want: []string{`"plugins.sha256"`, "--plugins-sha256"}},
@@ -103,9 +107,8 @@ func TestErrorsNameTheKeyAndWhatIsAllowed(t *testing.T) {
 	}
 }
 
-// TestVariablesOfThePlatform: Kubernetes and docker name variables after services, also after
-// one that is named ssmr.
-func TestVariablesOfThePlatform(t *testing.T) {
+// Kubernetes and Docker inject SSMR_ variables if a service is named ssmr.
+func TestServiceLinkVariablesAreIgnored(t *testing.T) {
 	c, err := load(t, "", []string{
 		"SSMR_SERVICE_HOST=10.0.0.7", "SSMR_SERVICE_PORT=5433", "SSMR_SERVICE_PORT_SQL=5433",
 		"SSMR_PORT=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP=tcp://10.0.0.7:5433", "SSMR_PORT_5433_TCP_PROTO=tcp",
@@ -120,7 +123,7 @@ func TestVariablesOfThePlatform(t *testing.T) {
 	}
 }
 
-// What YAML reads as yes or no, and a flag's "on", mean the server's log, and no file of that name.
+// Boolean values and "on" switch the audit log on or off. They are not file names.
 func TestAudit(t *testing.T) {
 	for yaml, want := range map[string]string{"on": "log", "true": "log", "'on'": "log", "log": "log", "off": "off", "false": "off", "/var/log/audit": "/var/log/audit"} {
 		if c, err := load(t, "audit: "+yaml+"\n", nil); err != nil || c.Audit != want {
@@ -153,11 +156,11 @@ func TestShippedFilesAreValid(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := printed(t, single), printed(t, defaults); got != want {
-		t.Errorf("single.yaml says that it holds the defaults, but it gives\n%s\ninstead of\n%s", got, want)
+		t.Errorf("single.yaml must contain the defaults, but it yields\n%s\ninstead of\n%s", got, want)
 	}
 }
 
-func TestPrintedConfigurationMeansTheSame(t *testing.T) {
+func TestPrintedConfigurationRoundTrips(t *testing.T) {
 	c, err := load(t, "", nil, "--cluster-nodes", "n1=10.0.0.1:7,n2=10.0.0.2:7", "--limits-message", "3MB", "--timing-drain", "1m")
 	if err != nil {
 		t.Fatal(err)
@@ -172,8 +175,7 @@ func TestPrintedConfigurationMeansTheSame(t *testing.T) {
 	}
 }
 
-// TestMapsKeepTheirSpelling: names and values of maps are what the user wrote.
-func TestMapsKeepTheirSpelling(t *testing.T) {
+func TestMapKeysAndValuesArePreserved(t *testing.T) {
 	sum := strings.Repeat("0a", 32)
 	yaml := "data-dir: /srv/ssmr/n1\nplugins:\n  env: [PATH, HOME]\n  sha256: {Geo.bin: " + strings.ToUpper(sum) + "}\n  options: {geo: {Map.X: 1.10, b: 'x: y'}}\n"
 	c, err := load(t, yaml, nil)
@@ -185,7 +187,7 @@ func TestMapsKeepTheirSpelling(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 	if c.PluginsDir() != "/srv/ssmr/plugins" {
-		t.Errorf("the folder of plugins is %s", c.PluginsDir())
+		t.Errorf("plugin directory is %s", c.PluginsDir())
 	}
 	again, err := load(t, printed(t, c), nil)
 	if err != nil {
@@ -217,13 +219,13 @@ func TestMemory(t *testing.T) {
 		{"", 10 << 30, 5 << 30},
 		{"limits: {memory: 20%}\n", 10 << 30, 2 << 30},
 		{"limits: {memory: 3GiB}\n", 1 << 30, 3 << 30},
-		{"", 0, 4 << 30}, // nobody knows
+		{"", 0, 4 << 30}, // the available memory is unknown
 	} {
 		cfg, err := load(t, c.yaml, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := cfg.Limits.Memory.Of(c.available); got < c.want-100 || got > c.want {
+		if got := cfg.Limits.Memory.Resolve(c.available); got < c.want-100 || got > c.want {
 			t.Errorf("%q of %d: %d, want %d", c.yaml, c.available, got, c.want)
 		}
 	}

@@ -1,20 +1,21 @@
-// Package configs reads what an operator wants of an ssmr server: a YAML file,
-// environment variables and command-line flags, in rising order of precedence,
-// over defaults.
+// Package configs loads and validates the configuration of an ssmr server.
+//
+// A setting can come from a command-line flag, an environment variable or a YAML file, in that
+// order of precedence. For example, the setting "log.format" is --log-format on the command
+// line, SSMR_LOG_FORMAT in the environment, and log: {format: ...} in the file.
 //
 //	cfg, err := configs.Load(args, os.Environ())
 //
-// Every key is in one table (keys.go), which says what it means, what is allowed
-// and what holds when it is not given. A key that is not in the table, a value of
-// the wrong type and a value out of range are errors that name the key, where the
-// value came from, and what is allowed. Nothing is opened before all of it is
-// right.
+// A program that parses its own command line calls [AddFlags] and [FromFlags] instead.
 //
-// A key "log.format" is written log: {format: ...} in YAML, SSMR_LOG_FORMAT in the
-// environment and --log-format on the command line. Variables that Kubernetes and docker
-// make for a service named ssmr are passed over.
+// Unknown settings and invalid values are errors. The only unknown SSMR_ variables that are
+// ignored are those that Kubernetes and Docker inject for a service named ssmr.
 //
-// The folder also holds files to start from: single.yaml for one node, and
-// cluster-n1.yaml, cluster-n2.yaml and cluster-n3.yaml for a cluster of three on
-// this machine.
+// All settings are defined in settings.go. After changing one, regenerate
+// docs/reference/settings.md:
+//
+//	go test ./configs -run TestSettingsReference -rewrite
+//
+// This directory also contains example files: single.yaml for a single node, and
+// cluster-n1.yaml to cluster-n3.yaml for three nodes on one machine.
 package configs

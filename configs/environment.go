@@ -3,59 +3,41 @@ package configs
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/viper"
-
-	"github.com/ssmr/ssmr/internal/spelling"
 )
 
-const envPrefix = "SSMR"
+const envPrefix = "SSMR_"
 
-func envName(key string) string {
-	return envPrefix + "_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key))
+func envName(setting string) string {
+	return envPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(setting))
 }
 
-// ofPlatform matches variables that Kubernetes and docker --link put into the environment
-// of whatever runs beside a service that is named ssmr, or ssmr-something. They are no
-// business of this server.
-var ofPlatform = regexp.MustCompile(`^SSMR_(\w+_)?(` +
+// serviceLinkVariable matches the variables that Kubernetes and docker --link inject for a
+// service named ssmr or ssmr-<suffix>. They share our prefix but are not settings.
+var serviceLinkVariable = regexp.MustCompile(`^SSMR_(\w+_)?(` +
 	`SERVICE_(HOST|PORT(_\w+)?)=|` +
 	`PORT=\w+://|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|(PORT_)?(START|END)|ADDR))?=|` +
 	`NAME=/|ENV_\w+=)`)
 
+// readEnvironment copies the SSMR_ variables into v and records them in sources. It fails if
+// a variable with that prefix is not a setting.
 func readEnvironment(v *viper.Viper, environ []string, sources map[string]string) error {
-	byEnv := make(map[string]string, len(keys))
-	known := make([]string, len(keys))
-	for i, k := range keys {
-		known[i] = envName(k.name)
-		byEnv[known[i]] = k.name
-	}
+	known := settingNames(envName)
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, envPrefix+"_") {
+		if !strings.HasPrefix(name, envPrefix) {
 			continue
 		}
-		key, ok := byEnv[name]
-		switch {
-		case ok:
-			v.Set(key, value)
-			sources[key] = "environment variable " + name
-		case name != envName("config") && !ofPlatform.MatchString(entry):
-			return fmt.Errorf("environment: unknown variable %s; the nearest known one is %s", name, nearest(name, known))
+		switch i := slices.Index(known, name); {
+		case i >= 0:
+			v.Set(settings[i].name, value)
+			sources[settings[i].name] = "environment variable " + name
+		case name != envName("config") && !serviceLinkVariable.MatchString(entry):
+			return fmt.Errorf("unknown environment variable %s; %s", name, suggest(name, known, envName))
 		}
 	}
 	return nil
-}
-
-// nearest returns the known name that is reached from a wrong one with the fewest changes of
-// characters. What a known name has beyond that does not count.
-func nearest(wrong string, known []string) string {
-	best, least := "", len(wrong)+1
-	for _, name := range known {
-		if _, distance := spelling.Distance(wrong, name); distance < least {
-			best, least = name, distance
-		}
-	}
-	return best
 }

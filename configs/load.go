@@ -2,147 +2,119 @@ package configs
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/ssmr/ssmr/internal/spelling"
 )
 
-// ErrHelp is returned by Load when the arguments ask for help.
-var ErrHelp = pflag.ErrHelp
-
-// Load makes a configuration of command-line arguments (without the program's
-// name) and environment entries ("NAME=value"). Errors name the key, where its
-// value came from and what is allowed.
+// Load parses command-line arguments, without the program name, and then calls FromFlags.
 func Load(args, environ []string) (*Config, error) {
-	flags := newFlags()
+	flags := pflag.NewFlagSet("ssmr-server", pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	AddFlags(flags)
 	if err := flags.Parse(args); err != nil {
-		if unknown := new(pflag.NotExistError); errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "" {
-			return nil, fmt.Errorf("%w; the nearest known one is --%s", err, nearest(unknown.GetSpecifiedName(), flagNames()))
-		}
-		return nil, err
+		return nil, SuggestFlag(flags, err)
 	}
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	file := flagValue(flags, "config")
+	return FromFlags(flags, environ)
+}
+
+// FromFlags builds a configuration from the parsed flags that AddFlags defined, the environment
+// (entries of the form "NAME=value"), and the file named by --config or SSMR_CONFIG. The error
+// for an invalid value names the setting, the source of the value, and the valid values.
+func FromFlags(flags *pflag.FlagSet, environ []string) (*Config, error) {
+	file := flags.Lookup("config").Value.String()
 	for _, entry := range environ {
-		if named, ok := strings.CutPrefix(entry, envName("config")+"="); ok && !flags.Changed("config") {
-			file = named
+		if path, ok := strings.CutPrefix(entry, envName("config")+"="); ok && !flags.Changed("config") {
+			file = path
 		}
 	}
 	v := viper.New()
-	for _, k := range keys {
-		v.SetDefault(k.name, k.fallback)
+	for _, s := range settings {
+		v.SetDefault(s.name, s.defaultValue)
 	}
 	maps, err := readFile(v, file)
 	if err != nil {
 		return nil, err
 	}
 	sources := make(map[string]string)
-	for _, k := range keys {
-		if v.InConfig(k.name) {
-			sources[k.name] = "file " + file
+	for _, s := range settings {
+		if v.InConfig(s.name) {
+			sources[s.name] = "file " + file
 		}
 	}
 	if err := readEnvironment(v, environ, sources); err != nil {
 		return nil, err
 	}
-	for _, k := range keys {
-		if f := flags.Lookup(flagName(k.name)); f.Changed {
-			v.Set(k.name, f.Value.String())
-			sources[k.name] = "flag --" + f.Name
+	for _, s := range settings {
+		if f := flags.Lookup(flagName(s.name)); f.Changed {
+			v.Set(s.name, f.Value.String())
+			sources[s.name] = "flag --" + f.Name
 		}
 	}
-	for key := range maps {
-		if sources[key] != "file "+file {
-			delete(maps, key)
+	for name := range maps {
+		if sources[name] != "file "+file {
+			delete(maps, name)
 		}
 	}
-	return assemble(v, maps, sources)
+	return parseSettings(v, maps, sources)
 }
 
-// Usage writes what the flags mean.
-func Usage(w io.Writer) {
-	flags := newFlags()
-	fmt.Fprint(w, flags.FlagUsages())
-}
-
-func newFlags() *pflag.FlagSet {
-	flags := pflag.NewFlagSet("ssmr-server", pflag.ContinueOnError)
-	flags.SortFlags = false
-	flags.Usage = func() {}
-	flags.String("config", "", "YAML `file` to read")
-	for _, k := range keys {
-		flags.String(flagName(k.name), k.fallback, k.help)
-		if k.fallback == "false" {
-			flags.Lookup(flagName(k.name)).NoOptDefVal = "true"
-		}
-	}
-	return flags
-}
-
-func flagValue(flags *pflag.FlagSet, name string) string { return flags.Lookup(name).Value.String() }
-
-func flagNames() []string {
-	names := []string{"config"}
-	for _, k := range keys {
-		names = append(names, flagName(k.name))
-	}
-	return names
-}
-
-func flagName(key string) string { return strings.ReplaceAll(key, ".", "-") }
-
-// readFile reads a file's keys into v, and returns those whose values are maps.
+// readFile reads a configuration file into v. It also returns the YAML nodes of the file's
+// map-valued settings; see readMapSettings.
 func readFile(v *viper.Viper, file string) (map[string]*yaml.Node, error) {
 	if file == "" {
 		return nil, nil
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("configuration file: %w", err)
+		return nil, fmt.Errorf("could not read configuration file: %w", err)
 	}
 	v.SetConfigType("yaml")
 	if err := v.ReadConfig(bytes.NewReader(text)); err != nil {
 		return nil, fmt.Errorf("configuration file %s: %w", file, err)
 	}
-	for _, name := range v.AllKeys() {
-		if !isKey(name) && !inMap(name) {
-			return nil, fmt.Errorf("configuration file %s: unknown key %q; the nearest known one is %q", file, name, nearest(name, keyNames()))
+	known := settingNames(strconv.Quote)
+	for _, path := range v.AllKeys() {
+		if name := strconv.Quote(path); !slices.Contains(known, name) && !insideMapSetting(path) {
+			return nil, fmt.Errorf("configuration file %s: unknown setting %s; %s", file, name, suggest(name, known, strconv.Quote))
 		}
 	}
-	maps, err := fileMaps(text)
+	maps, err := readMapSettings(text)
 	if err != nil {
 		return nil, fmt.Errorf("configuration file %s: %w", file, err)
 	}
 	return maps, nil
 }
 
-// assemble turns raw values into a Config. What is in maps goes before what is in v.
-func assemble(v *viper.Viper, maps map[string]*yaml.Node, sources map[string]string) (*Config, error) {
+// parseSettings converts raw values into a validated Config. Values in maps take precedence
+// over those in v.
+func parseSettings(v *viper.Viper, maps map[string]*yaml.Node, sources map[string]string) (*Config, error) {
 	c := new(Config)
-	for _, k := range keys {
-		raw := v.Get(k.name)
+	for _, s := range settings {
+		raw := v.Get(s.name)
 		value := raw
-		if node, ok := maps[k.name]; ok {
+		if node, ok := maps[s.name]; ok {
 			value = node
 		}
-		if err := k.set(c, value); err != nil {
-			where := sources[k.name]
-			if where == "" {
-				where = "default"
-			}
-			if !errors.Is(err, errValue) {
-				return nil, fmt.Errorf("%s: key %q: %w", where, k.name, err)
-			}
-			return nil, fmt.Errorf("%s: key %q cannot be %v; allowed: %s", where, k.name, quoted(raw), k.allowed)
+		source := cmp.Or(sources[s.name], "default")
+		if err := s.set(c, value); errors.Is(err, errInvalidValue) {
+			return nil, fmt.Errorf("%s: invalid value %s for setting %q; expected %s", source, quoted(raw), s.name, s.allowed)
+		} else if err != nil {
+			return nil, fmt.Errorf("%s: setting %q: %w", source, s.name, err)
 		}
 	}
 	if err := c.validate(); err != nil {
@@ -158,15 +130,18 @@ func quoted(raw any) string {
 	return fmt.Sprintf("%v", raw)
 }
 
-// validate checks what holds between keys.
+// validate checks the constraints that involve more than one value.
 func (c *Config) validate() error {
-	if c.Groups > c.Partitions {
-		return fmt.Errorf("key \"groups\": %d is more than there are partitions (%d)", c.Groups, c.Partitions)
+	if c.RaftGroups > c.Partitions {
+		return fmt.Errorf(`setting "raft-groups" (%d) must not exceed the number of partitions (%d)`, c.RaftGroups, c.Partitions)
 	}
-	if ca, certificate, key, _ := c.Files(); (certificate == "") != (key == "") {
-		return errors.New("keys \"tls.certificate\" and \"tls.key\" belong together")
-	} else if certificate == "" && ca != "" || certificate != "" && ca == "" && len(c.Cluster.Nodes) > 0 {
-		return errors.New("key \"tls.ca\": the nodes of a cluster need a certificate, its key, and the authority that it is signed by")
+	switch ca, certificate, key, _ := c.TLSFiles(); {
+	case (certificate == "") != (key == ""):
+		return errors.New(`settings "tls.certificate" and "tls.key" must be set together`)
+	case certificate == "" && ca != "":
+		return errors.New(`setting "tls.ca" requires "tls.certificate" and "tls.key"`)
+	case certificate != "" && ca == "" && len(c.Cluster.Nodes) > 0:
+		return errors.New(`setting "tls.ca" is required if a node of a cluster has a certificate`)
 	}
 	if len(c.Cluster.Nodes) == 0 {
 		return nil
@@ -174,33 +149,52 @@ func (c *Config) validate() error {
 	var names, addresses []string
 	for _, n := range c.Cluster.Nodes {
 		if slices.Contains(names, string(n.Name)) {
-			return fmt.Errorf("key \"cluster.nodes\": node %q is listed twice", n.Name)
+			return fmt.Errorf(`setting "cluster.nodes": node %q is listed twice`, n.Name)
 		}
 		if slices.Contains(addresses, n.Address) {
-			return fmt.Errorf("key \"cluster.nodes\": address %q is listed twice", n.Address)
+			return fmt.Errorf(`setting "cluster.nodes": address %q is listed twice`, n.Address)
 		}
 		if strings.HasSuffix(n.Address, ":0") {
-			return fmt.Errorf("key \"cluster.nodes\": address %q of node %q needs a fixed port", n.Address, n.Name)
+			return fmt.Errorf(`setting "cluster.nodes": address %q of node %q needs a fixed port`, n.Address, n.Name)
 		}
 		names, addresses = append(names, string(n.Name)), append(addresses, n.Address)
 	}
 	if !slices.Contains(names, string(c.Node)) {
-		return fmt.Errorf("key \"node\": %q is not among \"cluster.nodes\" (%s)", c.Node, strings.Join(names, ", "))
+		return fmt.Errorf(`setting "node": %q is not listed in "cluster.nodes" (%s)`, c.Node, strings.Join(names, ", "))
 	}
 	if slices.Contains(addresses, c.Listen) {
-		return errors.New("key \"listen\": the address is a cluster port in \"cluster.nodes\"; clients need another")
+		return fmt.Errorf(`setting "listen": %s is already a cluster port in "cluster.nodes"; choose a different address for clients`, c.Listen)
 	}
 	return nil
 }
 
-func isKey(name string) bool {
-	return slices.ContainsFunc(keys, func(k key) bool { return k.name == name })
-}
-
-func keyNames() []string {
-	names := make([]string, len(keys))
-	for i, k := range keys {
-		names[i] = k.name
+// settingNames returns the names of all settings, each converted by spell.
+func settingNames(spell func(string) string) []string {
+	names := make([]string, len(settings))
+	for i, s := range settings {
+		names[i] = spell(s.name)
 	}
 	return names
+}
+
+// suggest returns a hint for an unknown name: the new name if the setting was renamed, and
+// otherwise the most similar known name, if any is similar enough. spell converts a setting's name
+// to the notation that unknown and known use.
+func suggest(unknown string, known []string, spell func(string) string) string {
+	for old, current := range renamed {
+		if unknown == spell(old) && slices.Contains(known, spell(current)) {
+			return "it was renamed to " + spell(current)
+		}
+	}
+	best, bestDistance := "", len(unknown)/2
+	for _, name := range known {
+		// The distance to a prefix is used, so that "log" leads to "log.format".
+		if _, distance := spelling.Distance(strings.Trim(unknown, `"`), strings.Trim(name, `"`)); distance < bestDistance {
+			best, bestDistance = name, distance
+		}
+	}
+	if best == "" {
+		return `see "ssmr-server help"`
+	}
+	return "did you mean " + best + "?"
 }

@@ -10,23 +10,23 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// mapKeys are the keys whose values are maps by names that users choose. The spelling
-// of these names counts.
-var mapKeys = []string{"plugins.sha256", "plugins.options"}
+// mapSettings lists the settings whose values are maps with user-defined, case-sensitive keys.
+var mapSettings = []string{"plugins.sha256", "plugins.options"}
 
-// inMap reports whether a path of a file is within the value of one of mapKeys.
-func inMap(path string) bool {
-	return slices.ContainsFunc(mapKeys, func(key string) bool { return strings.HasPrefix(path, key+".") })
+// insideMapSetting reports whether a dotted YAML path points into the value of a map setting.
+func insideMapSetting(path string) bool {
+	return slices.ContainsFunc(mapSettings, func(key string) bool { return strings.HasPrefix(path, key+".") })
 }
 
-// fileMaps reads the values of mapKeys from a file: viper changes the names in maps.
-func fileMaps(text []byte) (map[string]*yaml.Node, error) {
+// readMapSettings extracts the map settings from a YAML file. They bypass viper, which converts
+// map keys to lower case and splits them at dots.
+func readMapSettings(text []byte) (map[string]*yaml.Node, error) {
 	var file map[string]yaml.Node
 	if err := yaml.Unmarshal(text, &file); err != nil {
 		return nil, err
 	}
 	out := make(map[string]*yaml.Node)
-	for _, key := range mapKeys {
+	for _, key := range mapSettings {
 		outer, inner, _ := strings.Cut(key, ".")
 		var section map[string]yaml.Node
 		if node, ok := file[outer]; !ok || node.Decode(&section) != nil {
@@ -39,7 +39,7 @@ func fileMaps(text []byte) (map[string]*yaml.Node, error) {
 	return out, nil
 }
 
-// decodeMap decodes the value of one of mapKeys: a part of a file, or its text.
+// decodeMap decodes the value of a map setting from a YAML node or from YAML text.
 func decodeMap(dst, raw any) error {
 	var err error
 	switch v := raw.(type) {
@@ -48,10 +48,10 @@ func decodeMap(dst, raw any) error {
 	case string:
 		err = yaml.Unmarshal([]byte(v), dst)
 	default:
-		return errValue
+		return errInvalidValue
 	}
 	if err != nil {
-		return errValue
+		return errInvalidValue
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func setChecksums(c *Config, raw any) error {
 	}
 	for program, sum := range sums {
 		if b, err := hex.DecodeString(sum); err != nil || len(b) != 32 || program != filepath.Base(program) {
-			return errValue
+			return errInvalidValue
 		}
 		sums[program] = strings.ToLower(sum)
 	}
@@ -90,15 +90,15 @@ func setEnvNames(c *Config, raw any) error {
 		for _, item := range v {
 			name, ok := item.(string)
 			if !ok {
-				return errValue
+				return errInvalidValue
 			}
 			names = append(names, name)
 		}
 	default:
-		return errValue
+		return errInvalidValue
 	}
 	if slices.ContainsFunc(names, func(name string) bool { return name == "" || strings.ContainsAny(name, "= \x00") }) {
-		return errValue
+		return errInvalidValue
 	}
 	c.Plugins.Env = names
 	return nil
@@ -107,22 +107,22 @@ func setEnvNames(c *Config, raw any) error {
 func setPluginsStart(c *Config, raw any) error {
 	var when string
 	err := setChoice(&when, raw, "boot", "use")
-	c.Plugins.OnUse = when == "use"
+	c.Plugins.StartOnUse = when == "use"
 	return err
 }
 
-func getPluginsStart(c *Config) string {
-	if c.Plugins.OnUse {
+func formatPluginsStart(c *Config) string {
+	if c.Plugins.StartOnUse {
 		return "use"
 	}
 	return "boot"
 }
 
-// jsonText writes a list or a map as JSON, which is YAML too.
+// jsonText formats a list or a map as JSON, which is also valid YAML.
 func jsonText(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // lists and maps of text have a form
+		panic(err) // lists and maps of strings always marshal
 	}
 	return string(b)
 }

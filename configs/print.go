@@ -6,22 +6,21 @@ import (
 	"strings"
 )
 
-// Write prints the configuration as a YAML file that means the same, each key
-// with its explanation.
+// Write prints c as a YAML file that Load accepts, with a comment that describes each setting.
 func (c *Config) Write(w io.Writer) error {
-	section := ""
-	for _, k := range keys {
-		indent, name := "", k.name
-		if outer, inner, nested := strings.Cut(k.name, "."); nested {
-			if outer != section {
+	parent := ""
+	for _, s := range settings {
+		indent, name := "", s.name
+		if outer, inner, nested := strings.Cut(s.name, "."); nested {
+			if outer != parent {
 				if _, err := fmt.Fprintf(w, "\n%s:\n", outer); err != nil {
 					return err
 				}
-				section = outer
+				parent = outer
 			}
 			indent, name = "  ", inner
 		}
-		if _, err := fmt.Fprintf(w, "%s# %s (%s)\n%s%s: %s\n", indent, k.help, k.allowed, indent, name, k.get(c)); err != nil {
+		if _, err := fmt.Fprintf(w, "%s# %s (%s)\n%s%s: %s\n", indent, s.help, s.allowed, indent, name, s.format(c)); err != nil {
 			return err
 		}
 	}

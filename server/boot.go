@@ -43,7 +43,7 @@ func (n *Node) openDataDir(context.Context) error {
 
 // openCertificates reads the certificates of both ports.
 func (n *Node) openCertificates(context.Context) error {
-	ca, certificate, key, ok := n.cfg.Files()
+	ca, certificate, key, ok := n.cfg.TLSFiles()
 	if !ok {
 		return nil
 	}

@@ -173,7 +173,7 @@ func (n *Node) startOracle(nodes []object.NodeID) error {
 // knows, and returns when all partitions know what they own. A new oracle is told
 // what the cluster consists of by whoever comes first.
 func (n *Node) openPartitions(ctx context.Context, nodes []object.NodeID) error {
-	described := layOut(nodes, n.cfg.Partitions, n.cfg.Groups)
+	described := layOut(nodes, n.cfg.Partitions, n.cfg.RaftGroups)
 	ctx, cancel := context.WithCancel(ctx)
 	initialised := make(chan error, 1)
 	go func() {

@@ -11,7 +11,7 @@ import (
 
 // MemoryLimit is what the process may use: limits.memory, in bytes.
 func MemoryLimit(cfg *configs.Config) int64 {
-	return cfg.Limits.Memory.Of(memory.Machine(os.DirFS("/")))
+	return cfg.Limits.Memory.Resolve(memory.Machine(os.DirFS("/")))
 }
 
 // HeapBytes is the part of it that is left for the Go heap.

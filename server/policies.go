@@ -40,7 +40,7 @@ func (n *Node) openPolicies(ctx context.Context) error {
 		return err
 	}
 	n.policies = registry.New(registry.Config{
-		Dir: dir, OnUse: cfg.OnUse, CallTimeout: cfg.CallTimeout, StartTimeout: cfg.StartTimeout,
+		Dir: dir, OnUse: cfg.StartOnUse, CallTimeout: cfg.CallTimeout, StartTimeout: cfg.StartTimeout,
 		SHA256: cfg.SHA256, Options: cfg.Options, Logger: log,
 	}, registry.Dependencies{
 		BuiltIn: builtin.Policies(), Host: programs, Catalog: n.cache, Load: n.monitor.partitionLoad, Where: n.whereGroups,

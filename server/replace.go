@@ -32,7 +32,7 @@ func Replace(ctx context.Context, cfg *configs.Config, node object.NodeID, out i
 		return errors.New("a node can be replaced in a cluster only: the configuration has no cluster.nodes")
 	}
 	var keeper *certs.Keeper
-	if ca, certificate, key, ok := cfg.Files(); ok {
+	if ca, certificate, key, ok := cfg.TLSFiles(); ok {
 		var err error
 		if keeper, err = certs.Load(certs.Files{CA: ca, Certificate: certificate, Key: key}, slog.New(slog.DiscardHandler)); err != nil {
 			return fmt.Errorf("TLS (keys \"tls\"): %w", err)

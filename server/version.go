@@ -1,21 +1,41 @@
 package server
 
-import "runtime/debug"
+import (
+	"runtime/debug"
+	"strings"
+)
 
-// release is the version of this source tree.
+// release is the version that builds report if they were not made from a tagged commit.
 const release = "0.1.0"
 
-// Version returns the version of the program: its release, and the revision of
-// the source where the build knows it.
+// Version returns the version of the program, based on the build information.
 func Version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return release
 	}
+	return versionOf(info)
+}
+
+// versionOf returns the module version if the build has one from a tag or from "go install".
+// Otherwise it returns release, followed by the commit if that is known.
+func versionOf(info *debug.BuildInfo) string {
+	var commit, modified string
 	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-			return release + " (" + s.Value[:12] + ")"
+		switch {
+		case s.Key == "vcs.revision" && len(s.Value) >= 12:
+			commit = s.Value[:12]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			modified = ", modified"
 		}
 	}
-	return release
+	// The go command gives an untagged checkout a pseudo-version that contains the commit.
+	version, ok := strings.CutPrefix(info.Main.Version, "v")
+	if !ok || commit != "" && strings.Contains(version, commit) {
+		version = release
+	}
+	if commit == "" {
+		return version
+	}
+	return strings.TrimSuffix(version, "+dirty") + " (" + commit + modified + ")"
 }

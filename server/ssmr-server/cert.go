@@ -2,101 +2,106 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"io/fs"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/internal/certs"
 )
 
-const certUsage = `ssmr-server cert: certificates for TLS, signed by an authority of your own.
+func newCertCommand() *cobra.Command {
+	return asParent(&cobra.Command{
+		Use:   "cert",
+		Short: "Create TLS certificates for nodes and users",
+		Long: `Create TLS certificates that are signed by your own certificate authority (CA).
 
-  ssmr-server cert ca                    make the authority: ca.crt, and ca.key, which signs and
-                                         belongs on no server
-  ssmr-server cert node <node>...        make certificates of nodes, by their names in cluster.nodes
-  ssmr-server cert client <user>...      make certificates that users log in with
-
-Flags: --dir <folder> (certs), --days <validity> (ca: 3650, else 730), and for nodes, as often as
-needed, --host <name or address> that clients reach them by (localhost, 127.0.0.1 and ::1).
-
-Give each node ca.crt and its own .crt and .key, and set tls.dir to their folder. A file that is
-replaced by a renewed one is read without a restart.
-`
-
-// runCert runs a command about certificates; it returns the exit code.
-func runCert(args []string, stdout, stderr io.Writer) int {
-	command := ""
-	if len(args) > 0 {
-		command, args = args[0], args[1:]
-	}
-	switch command {
-	case "ca", "node", "client":
-	case "", "help", "-h", "--help":
-		fmt.Fprint(stdout, certUsage)
-		return 0
-	default:
-		fmt.Fprintf(stderr, "ssmr-server: unknown command \"cert %s\"; see ssmr-server cert help\n", command)
-		return 2
-	}
-	flags := flag.NewFlagSet("ssmr-server cert "+command, flag.ContinueOnError)
-	flags.SetOutput(stderr)
-	flags.Usage = func() { fmt.Fprint(stderr, certUsage) }
-	dir := flags.String("dir", "certs", "")
-	days := flags.Int("days", 730, "")
-	var hosts list
-	flags.Var(&hosts, "host", "")
-	if command == "ca" {
-		_ = flags.Set("days", "3650")
-	}
-	names, exit := parseAmong(flags, args)
-	if exit >= 0 {
-		return exit
-	}
-	if (command == "ca") != (len(names) == 0) || *days < 1 || command != "node" && hosts != nil {
-		fmt.Fprint(stderr, certUsage)
-		return 2
-	}
-	if err := makeCertificates(command, *dir, names, hosts, time.Now().AddDate(0, 0, *days), stdout); err != nil {
-		if errors.Is(err, fs.ErrExist) {
-			err = fmt.Errorf("%w; remove it first if it is to be replaced", err)
-		}
-		fmt.Fprintln(stderr, "ssmr-server:", err)
-		return 1
-	}
-	return 0
+Copy ca.crt and the node's own .crt and .key files to each node, and set tls.dir to their
+directory. A node reloads renewed certificates without a restart.`,
+		Example: `ssmr-server cert ca
+ssmr-server cert node n1 n2 n3 --host db.example.com
+ssmr-server cert client alice`,
+	}, newCertCACommand(), newCertNodeCommand(), newCertClientCommand())
 }
 
-func makeCertificates(kind, dir string, names, hosts []string, until time.Time, stdout io.Writer) error {
-	if kind == "ca" {
-		if _, err := certs.CreateAuthority(dir, until); err != nil {
+func newCertCACommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "ca",
+		Short: "Create a certificate authority",
+		Long: `Create a certificate authority, consisting of ca.crt and ca.key.
+ca.key signs the other certificates. Keep it secret, and do not copy it to the nodes.`,
+		Args: noArguments,
+	}
+	withCertFlags(cmd, 3650, func(dir string, expiry time.Time, _ []string) error {
+		if _, err := certs.CreateAuthority(dir, expiry); err != nil {
 			return err
 		}
-		fmt.Fprintf(stdout, "made %s/ca.crt and %s/ca.key\n", dir, dir)
+		fmt.Fprintf(cmd.OutOrStdout(), "created %s/ca.crt and %[1]s/ca.key\n", dir)
 		return nil
+	})
+	return cmd
+}
+
+func newCertNodeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "node NODE...",
+		Short: "Create certificates for nodes",
+		Long:  "Create NODE.crt and NODE.key for each node. Use the names from the setting cluster.nodes.",
+		Args:  someArguments("the name of a node"),
 	}
-	ca, err := certs.OpenAuthority(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; ssmr-server cert ca makes the authority", err)
+	hosts := cmd.Flags().StringArray("host", []string{"localhost", "127.0.0.1", "::1"},
+		"host `name` or IP address that clients connect to; may be repeated")
+	issueCertificates(cmd, "", func(ca *certs.Authority, name string, expiry time.Time) error {
+		return ca.IssueNode(name, *hosts, expiry)
+	})
+	return cmd
+}
+
+func newCertClientCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "client USER...",
+		Short: "Create client certificates for users",
+		Long:  "Create client.USER.crt and client.USER.key, with which a user can log in.",
+		Args:  someArguments("the name of a user"),
 	}
-	if err != nil {
+	issueCertificates(cmd, "client.", (*certs.Authority).IssueClient)
+	return cmd
+}
+
+// issueCertificates makes cmd call issue for each of its arguments. filePrefix is the prefix
+// that issue gives to the names of its files.
+func issueCertificates(cmd *cobra.Command, filePrefix string, issue func(ca *certs.Authority, name string, expiry time.Time) error) {
+	withCertFlags(cmd, 730, func(dir string, expiry time.Time, names []string) error {
+		ca, err := certs.OpenAuthority(dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf(`%w; create the certificate authority with "ssmr-server cert ca"`, err)
+		} else if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if err := issue(ca, name, expiry); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "created %s.crt and %[1]s.key\n", dir+"/"+filePrefix+name)
+		}
+		return nil
+	})
+}
+
+// withCertFlags gives cmd the flags --dir and --days and makes it call run with their values.
+func withCertFlags(cmd *cobra.Command, defaultDays int, run func(dir string, expiry time.Time, args []string) error) {
+	dir := cmd.Flags().String("dir", "certs", "`directory` of the certificates")
+	days := cmd.Flags().Int("days", defaultDays, "validity period in days")
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *days < 1 {
+			return usageErrorf(cmd, "--days must be at least 1")
+		}
+		err := run(*dir, time.Now().AddDate(0, 0, *days), args)
+		if errors.Is(err, fs.ErrExist) {
+			return fmt.Errorf("%w; to replace the file, remove it first", err)
+		}
 		return err
 	}
-	if hosts == nil {
-		hosts = []string{"localhost", "127.0.0.1", "::1"}
-	}
-	for _, name := range names {
-		if kind == "node" {
-			err = ca.IssueNode(name, hosts, until)
-		} else {
-			err = ca.IssueClient(name, until)
-			name = "client." + name
-		}
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(stdout, "made %s/%s.crt and .key\n", dir, name)
-	}
-	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 var allocated []byte
 
-// TestHeapKeepsTheAdvice: what is allocated later lies where huge pages were asked for. That rests on how the runtime maps its heap.
+// Later allocations must fall into the advised range. This depends on how the runtime maps its heap.
 func TestHeapKeepsTheAdvice(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		t.Skip("the kernel has no transparent huge pages")
@@ -34,5 +34,5 @@ func TestHeapKeepsTheAdvice(t *testing.T) {
 			return
 		}
 	}
-	t.Error("huge pages are not asked for")
+	t.Error("the allocation is outside the range advised for huge pages")
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"crypto/tls"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -13,14 +15,14 @@ import (
 	"github.com/ssmr/ssmr/server"
 )
 
-// outcome is what a call of the program leaves behind.
+// outcome holds the exit code, the output and the created files of one invocation.
 type outcome struct {
 	code           int
 	stdout, stderr string
 	files          []string
 }
 
-// call runs the program in an empty folder.
+// call runs the program in an empty directory.
 func call(t *testing.T, environ []string, args ...string) outcome {
 	t.Helper()
 	dir := t.TempDir()
@@ -44,8 +46,14 @@ func TestCommandsThatPrint(t *testing.T) {
 		want []string
 	}{
 		{[]string{"version"}, []string{"ssmr-server " + server.Version() + "\n"}},
-		{[]string{"help"}, []string{"ssmr-server config", "--data-dir", "--limits-connections", "127.0.0.1:5433"}},
-		{[]string{"--help"}, []string{"ssmr-server config", "--data-dir"}},
+		{[]string{"help"}, []string{"Print the effective configuration", "--data-dir", "--limits-connections", "127.0.0.1:5433"}},
+		{[]string{"--help"}, []string{"Print the effective configuration", "--data-dir"}},
+		{[]string{"--version"}, []string{"ssmr-server " + server.Version() + "\n"}},
+		{[]string{"-h"}, []string{"\nLimits flags:\n", "--limits-connections int", "(default 1000)", "--timing-drain duration"}},
+		{[]string{"help", "cert", "node"}, []string{"--host"}},
+		{[]string{"cert", "help", "node"}, []string{"--host"}},
+		{[]string{"completion", "bash"}, []string{"__start_ssmr-server"}},
+		{[]string{"config", "--insecure", "-node", "n7", "--database", "-node"}, []string{"insecure: true", "node: n7", `database: "-node"`}},
 		{[]string{"config", "--help"}, []string{"--data-dir"}},
 		{[]string{"accept-data-loss", "--help"}, []string{"Stop the node first"}},
 		{[]string{"config", "--isolation", "REPEATABLE READ"}, []string{"isolation: repeatable read"}},
@@ -64,8 +72,7 @@ func TestCommandsThatPrint(t *testing.T) {
 	}
 }
 
-// TestConfigCanBeReadAgain: what config prints is a configuration file that means
-// the same.
+// The output of "config" must load as an equivalent configuration file.
 func TestConfigCanBeReadAgain(t *testing.T) {
 	first := call(t, []string{"SSMR_LOG_LEVEL=warn"}, "config", "--node", "n2", "--cluster-nodes", "n1=127.0.0.1:1,n2=127.0.0.1:2")
 	file := filepath.Join(t.TempDir(), "ssmr.yaml")
@@ -77,8 +84,7 @@ func TestConfigCanBeReadAgain(t *testing.T) {
 	}
 }
 
-// TestMistakesAreOneLine: exit code 2 and one line that names the mistake, before
-// anything is opened or made.
+// A usage error exits with code 2, prints one line that names the mistake, and creates no files.
 func TestMistakesAreOneLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ssmr.yaml")
 	if err := os.WriteFile(file, []byte("partitions: 4\nlimits: {conections: 3}\n"), 0o600); err != nil {
@@ -91,6 +97,15 @@ func TestMistakesAreOneLine(t *testing.T) {
 	}{
 		{"", []string{"start"}, []string{`unknown command "start"`, "ssmr-server help"}},
 		{"", []string{"--colour"}, []string{"colour"}},
+		{"", []string{"--groups", "2"}, []string{"renamed to --raft-groups"}},
+		{"", []string{"config", "--datadir", "x"}, []string{"did you mean --data-dir?"}},
+		{"", []string{"replace"}, []string{"name of a node", "ssmr-server help replace"}},
+		{"", []string{"replace", "n1", "n2"}, []string{`"n2"`}},
+		{"", []string{"quarantine", "redo"}, []string{`unknown command "redo"`}},
+		{"", []string{"completion", "csh"}, []string{`unknown command "csh"`}},
+		{"", []string{"cert", "node"}, []string{"name of a node"}},
+		{"", []string{"cert", "ca", "--days", "0"}, []string{"--days"}},
+		{"", []string{"cert", "client", "ada", "--host", "x"}, []string{"--host"}},
 		{"", []string{"--partitions"}, []string{"partitions"}},
 		{"", []string{"--partitions", "0"}, []string{"partitions", "1 to 1024"}},
 		{"", []string{"--node", "a b"}, []string{"node", "letters"}},
@@ -116,6 +131,62 @@ func TestMistakesAreOneLine(t *testing.T) {
 	}
 }
 
+func TestEveryCommandHasHelp(t *testing.T) {
+	for _, cmd := range documentedCommands(newRootCommand(nil, io.Discard, io.Discard)) {
+		o := call(t, nil, append(strings.Fields(cmd.CommandPath())[1:], "--help")...)
+		if o.code != 0 || o.stderr != "" || len(o.files) > 0 || !strings.Contains(o.stdout, "Usage:\n  "+cmd.CommandPath()) {
+			t.Errorf("%s: %+v", cmd.CommandPath(), o)
+		}
+	}
+}
+
+// Administration commands list only the settings that they use, but accept a node's whole command line.
+func TestUnusedSettingsAreHiddenButAccepted(t *testing.T) {
+	for _, command := range []string{"quarantine", "quarantine retry", "accept-data-loss", "replace n1"} {
+		args := strings.Fields(command)
+		if o := call(t, nil, append(args, "--help")...); !strings.Contains(o.stdout, "--config") || strings.Contains(o.stdout, "--limits-memory") {
+			t.Errorf("%s --help: %+v", command, o)
+		}
+		// The command gets past the flags and then fails because there is no node.
+		if o := call(t, nil, append(args, "--limits-memory", "1GiB")...); o.code != exitFailure || strings.Count(o.stderr, "\n") != 1 {
+			t.Errorf("%s: %+v", command, o)
+		}
+	}
+}
+
+func TestCompletion(t *testing.T) {
+	for line, want := range map[string]string{"quar": "quarantine\t", "plugin ver": "verify\t", "--raft": "--raft-groups\t", "--log-format j": "json\n"} {
+		if o := call(t, nil, strings.Fields("__complete "+line)...); !strings.Contains(o.stdout, want) {
+			t.Errorf("%s: no %q in %+v", line, want, o)
+		}
+	}
+}
+
+func TestCert(t *testing.T) {
+	dir := t.TempDir()
+	cert := func(args ...string) outcome {
+		return call(t, nil, append(append([]string{"cert"}, args...), "--dir", dir)...)
+	}
+	if o := cert("node", "n1"); o.code != exitFailure || !strings.Contains(o.stderr, "ssmr-server cert ca") {
+		t.Errorf("without a certificate authority: %+v", o)
+	}
+	for _, args := range [][]string{{"ca"}, {"node", "n1", "-host", "db.example.com", "n2"}, {"client", "ada"}} {
+		if o := cert(args...); o.code != 0 {
+			t.Fatalf("%v: %+v", args, o)
+		}
+	}
+	if o := cert("client", "ada"); o.code != exitFailure || !strings.Contains(o.stderr, "remove it first") {
+		t.Errorf("existing certificate: %+v", o)
+	}
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "n2.crt"), filepath.Join(dir, "n2.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pair.Leaf.VerifyHostname("db.example.com") != nil || pair.Leaf.VerifyHostname("localhost") == nil {
+		t.Errorf("--host must replace the default hosts; got %v", pair.Leaf.DNSNames)
+	}
+}
+
 func TestPortInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -128,7 +199,7 @@ func TestPortInUse(t *testing.T) {
 	}
 }
 
-// TestPluginInit is the way of a policy's author: init, build, verify.
+// TestPluginInit follows the steps of a plugin author: init, build and verify.
 func TestPluginInit(t *testing.T) {
 	hosttest.FetchGraph(t)
 	t.Setenv("GOPROXY", "off")
@@ -147,7 +218,7 @@ func TestPluginInit(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 	if o = call(t, nil, "plugin", "init", dir); o.code != 1 || !strings.Contains(o.stderr, "not empty") {
-		t.Errorf("a folder that is not empty: %+v", o)
+		t.Errorf("non-empty directory: %+v", o)
 	}
 }
 

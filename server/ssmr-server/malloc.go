@@ -2,10 +2,12 @@
 
 package main
 
-// The stores take their caches from the C library. glibc gives each thread an arena of its own, and keeps there what
-// was freed. Goroutines change threads, so with several arenas a cache of blocks comes to take two or three times its
-// size, and the process more than limits.memory. The bound is set before the first thread starts: arenas that exist
-// stay in use. MALLOC_ARENA_MAX stands.
+// The storage engine allocates its caches with malloc. By default, glibc gives each thread its
+// own arena and keeps freed memory there. Goroutines move between threads, so the block cache
+// would grow to two or three times its size and the process would exceed limits.memory.
+//
+// This constructor limits glibc to one arena unless MALLOC_ARENA_MAX is set. It must run before
+// the first thread starts, because existing arenas remain in use.
 
 /*
 #include <malloc.h>

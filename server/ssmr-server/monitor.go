@@ -6,14 +6,15 @@ import (
 	"syscall"
 )
 
-// monitorAwake keeps the monitor thread of the Go runtime awake. As a rule it sleeps whenever nothing runs, and the
-// next statement wakes it; then it looks around every 20 µs for a while. That costs a client who is alone, or nearly
-// so, up to a quarter of his statements' time. With this it wakes up 100 times a second. (What the setting is meant
-// for, a line on standard error, comes every 24 days.)
+// monitorAwake is a GODEBUG setting whose side effect keeps the runtime's sysmon thread awake.
+// Normally sysmon sleeps while the process is idle, and polls every 20 µs for a while after each
+// wakeup. That costs a single client up to a quarter of its statement latency. With this setting,
+// sysmon wakes up 100 times per second instead. The scheduler trace is printed once in 24 days.
 const monitorAwake = "schedtrace=2147483647"
 
-// keepMonitorAwake starts the program anew with that setting, in the same process: the runtime reads it only at its
-// start. Whoever has set it stays the master. Child processes are not given it.
+// keepMonitorAwake re-executes the program with monitorAwake, because the runtime only reads the
+// setting at startup. It does nothing if the user has set schedtrace. Child processes do not
+// inherit the setting.
 func keepMonitorAwake() {
 	debug := os.Getenv("GODEBUG")
 	if rest, started := strings.CutSuffix(debug, monitorAwake); started {
@@ -32,7 +33,7 @@ func keepMonitorAwake() {
 		debug += ","
 	}
 	if os.Setenv("GODEBUG", debug+monitorAwake) == nil {
-		_ = syscall.Exec(program, os.Args, os.Environ()) // where that fails, it goes on as it is
+		_ = syscall.Exec(program, os.Args, os.Environ()) // on failure, continue without the setting
 		_ = os.Setenv("GODEBUG", strings.TrimSuffix(debug, ","))
 	}
 }

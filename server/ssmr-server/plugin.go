@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -13,251 +10,202 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/ssmr/ssmr/plugins/scaffold"
 	"github.com/ssmr/ssmr/plugins/simulate"
 	"github.com/ssmr/ssmr/plugins/verify"
 )
 
-const pluginUsage = `ssmr-server plugin: tools for authors of placement policies.
-
-  ssmr-server plugin init [flags] <folder>      write a new policy, which builds and is tested
-  ssmr-server plugin verify [flags] <program>   try a policy's program out
-  ssmr-server plugin simulate --trace <file> [flags] <program or built-in policy>
-                                                replay a recorded workload under it
-
-Each tells its flags with --help.
-`
-
-// runPlugin runs a command about plugins; it returns the exit code.
-func runPlugin(args []string, stdout, stderr io.Writer) int {
-	command := ""
-	if len(args) > 0 {
-		command, args = args[0], args[1:]
-	}
-	switch command {
-	case "init":
-		return initPlugin(args, stdout, stderr)
-	case "verify":
-		return verifyPlugin(args, stdout, stderr)
-	case "simulate":
-		return simulatePlugin(args, stdout, stderr)
-	case "", "help", "-h", "--help":
-		fmt.Fprint(stdout, pluginUsage)
-		return 0
-	}
-	fmt.Fprintf(stderr, "ssmr-server: unknown command \"plugin %s\"; see ssmr-server plugin help\n", command)
-	return 2
+func newPluginCommand() *cobra.Command {
+	return asParent(&cobra.Command{
+		Use:   "plugin",
+		Short: "Create, verify and simulate placement plugins",
+		Long: `Create, verify and simulate placement plugins. A placement plugin is an executable that
+decides in which partition each object is stored. These commands need no running server.`,
+	}, newPluginInitCommand(), newPluginVerifyCommand(), newPluginSimulateCommand())
 }
 
-// pairs is a flag that may be given several times: name=value.
-type pairs map[string]string
+func newPluginInitCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "init DIRECTORY",
+		Short: "Create a Go module with a working plugin",
+		Long: `Create a Go module that contains a working placement plugin and its tests.
+DIRECTORY must be empty or not exist.`,
+		Example: "ssmr-server plugin init shop",
+		Args:    oneArgument("the directory of the new plugin"),
+	}
+	var cfg scaffold.Config
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.StringVar(&cfg.Name, "name", "", "`name` of the placement policy; defaults to the name of the directory")
+	flags.StringVar(&cfg.Module, "module", "", "`path` of the Go module; defaults to example.com/NAME-policy")
+	checkout := flags.String("ssmr", "", "`directory` of an ssmr checkout to build against; by default, the module gets a copy of the SDK")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		cfg.Dir = args[0]
+		if *checkout != "" {
+			if cfg.Source, err = scaffold.Checkout(*checkout); err != nil {
+				return err
+			}
+		}
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
+		defer stop()
+		result, err := scaffold.Write(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		source := "version " + result.Source.Version
+		if dir := result.Source.Folder(); dir != "" {
+			source = "in " + dir
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), `Created placement policy %s in %s: %s
+It uses the ssmr SDK %s. Next steps:
 
-func (p pairs) String() string { return "" }
+  cd %[2]s
+  go test ./...
+  go build -o %[5]s .
+  ssmr-server plugin verify ./%[5]s
+`, result.Name, cfg.Dir, strings.Join(result.Files, ", "), source, result.Program)
+		return nil
+	}
+	return cmd
+}
 
-// Set adds a pair.
-func (p pairs) Set(s string) error {
+func newPluginVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "verify EXECUTABLE",
+		Short: "Check that a plugin follows the protocol",
+		Long: `Start a plugin, call it as a server would, and check its answers.
+The exit code is 1 if a check fails.`,
+		Example: "ssmr-server plugin verify ./shop-policy --table-option shop.column=tenant",
+		Args:    oneArgument("the path of a plugin"),
+	}
+	cfg := verify.Config{Options: optionsFlag{}, TableOptions: optionsFlag{}}
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.Var(optionsFlag(cfg.Options), "option", "policy option, as in CREATE PLACEMENT POLICY; may be repeated")
+	flags.Var(optionsFlag(cfg.TableOptions), "table-option", "placement option of the test table, as in CREATE TABLE; may be repeated")
+	columns := flags.String("columns", "", "`columns` of the test table, as in \"id bigint, tenant text\"")
+	key := flags.String("key", "", "primary key `columns` of the test table; defaults to the first column")
+	group := flags.String("group", "", "leading primary key `columns` that define placement groups; by default, the table has no placement groups")
+	logger := addPluginProcessFlags(cmd, &cfg.Deadline, &cfg.PlainText, &cfg.Env)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		cfg.Program, cfg.Logger = args[0], logger()
+		if *columns != "" || *key != "" || *group != "" {
+			if cfg.Table, err = verify.ParseTable(*columns, *key, *group); err != nil {
+				return err
+			}
+		}
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
+		defer stop()
+		report, err := verify.Run(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		report.Print(cmd.OutOrStdout())
+		if !report.OK() {
+			return errAlreadyReported
+		}
+		return nil
+	}
+	return cmd
+}
+
+func newPluginSimulateCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "simulate --trace FILE POLICY",
+		Short: "Replay a recorded workload with a placement policy",
+		Long: `Replay a recorded workload with a placement policy, and compare the result with a baseline.
+POLICY is the path of a plugin or the name of a built-in policy.
+To record a workload, start the server with --trace-file.`,
+		Example: "ssmr-server plugin simulate --trace n1.trace ./shop-policy --against hash",
+		Args:    oneArgument("the path of a plugin or the name of a built-in policy"),
+	}
+	cfg := simulate.Config{Labels: labelsFlag{}, Candidate: simulate.Choice{Options: optionsFlag{}, TableOptions: optionsFlag{}}}
+	baseline := simulate.Choice{Options: optionsFlag{}, TableOptions: optionsFlag{}}
+	flags := cmd.Flags()
+	flags.SortFlags = false
+	flags.StringArrayVar(&cfg.Traces, "trace", nil, "trace `file` to replay (required); repeat the flag to merge the traces of several nodes")
+	flags.IntVar(&cfg.Partitions, "partitions", 0, "number of partitions; defaults to the recorded number")
+	flags.Var(labelsFlag(cfg.Labels), "label", "partition label to add to the recorded labels; may be repeated")
+	flags.StringArrayVar(&cfg.Tables, "table", nil, "`name` of a table to place; may be repeated; defaults to all tables that the policies accept")
+	flags.Var(optionsFlag(cfg.Candidate.Options), "option", "policy option, as in CREATE PLACEMENT POLICY; may be repeated")
+	flags.Var(optionsFlag(cfg.Candidate.TableOptions), "table-option", "placement option of the tables, as in CREATE TABLE; may be repeated")
+	flags.StringVar(&baseline.Policy, "against", "", "baseline `policy`, either a plugin or a built-in policy; defaults to the recorded policies")
+	flags.Var(optionsFlag(baseline.Options), "against-option", "like --option, for the baseline policy")
+	flags.Var(optionsFlag(baseline.TableOptions), "against-table-option", "like --table-option, for the baseline policy")
+	asJSON := flags.Bool("json", false, "print the report as JSON")
+	logger := addPluginProcessFlags(cmd, &cfg.Deadline, &cfg.Candidate.PlainText, &cfg.Env)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(cfg.Traces) == 0 {
+			return usageErrorf(cmd, "missing flag --trace")
+		}
+		cfg.Candidate.Policy, cfg.Logger = args[0], logger()
+		if baseline.Policy != "" {
+			baseline.PlainText = cfg.Candidate.PlainText
+			cfg.Against = &baseline
+		}
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt)
+		defer stop()
+		report, err := simulate.Run(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		if *asJSON {
+			return report.WriteJSON(cmd.OutOrStdout())
+		}
+		report.Print(cmd.OutOrStdout())
+		return nil
+	}
+	return cmd
+}
+
+// addPluginProcessFlags defines the flags that control how a plugin process is run. After the
+// flags are parsed, logger returns the logger for the plugin's output, or nil to discard it.
+func addPluginProcessFlags(cmd *cobra.Command, deadline *time.Duration, plainText *bool, env *[]string) (logger func() *slog.Logger) {
+	flags := cmd.Flags()
+	flags.DurationVar(deadline, "deadline", 50*time.Millisecond, "timeout of one call to a plugin")
+	flags.BoolVar(plainText, "plain-text", false, "connect to plugins without mutual TLS")
+	flags.StringArrayVar(env, "env", nil, "`name` of an environment variable to pass on to plugins; may be repeated")
+	verbose := flags.BoolP("verbose", "v", false, "print the log output of plugins")
+	return func() *slog.Logger {
+		if !*verbose {
+			return nil
+		}
+		return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	}
+}
+
+// optionsFlag is a repeatable flag of the form name=value. Unlike pflag's map flag, it does not
+// split values at commas.
+type optionsFlag map[string]string
+
+func (optionsFlag) String() string { return "" }
+func (optionsFlag) Type() string   { return "name=value" }
+
+func (o optionsFlag) Set(s string) error {
 	name, value, ok := strings.Cut(s, "=")
 	if !ok || name == "" {
-		return fmt.Errorf("%q is not name=value", s)
+		return errors.New("expected name=value")
 	}
-	p[name] = value
+	o[name] = value
 	return nil
 }
 
-// list is a flag that may be given several times.
-type list []string
+// labelsFlag is a repeatable flag of the form partition:name=value.
+type labelsFlag map[uint32]map[string]string
 
-func (l *list) String() string { return "" }
+func (labelsFlag) String() string { return "" }
+func (labelsFlag) Type() string   { return "partition:name=value" }
 
-// Set adds a value.
-func (l *list) Set(s string) error {
-	*l = append(*l, s)
-	return nil
-}
-
-// labels is a flag that may be given several times: partition:name=value.
-type labels map[uint32]map[string]string
-
-func (l labels) String() string { return "" }
-
-// Set adds labels of a partition.
-func (l labels) Set(s string) error {
-	number, pair, _ := strings.Cut(s, ":")
+func (l labelsFlag) Set(s string) error {
+	number, label, _ := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(number, 10, 32)
 	if err != nil {
-		return fmt.Errorf("%q is not partition:name=value", s)
+		return errors.New("expected partition:name=value")
 	}
 	if l[uint32(n)] == nil {
-		l[uint32(n)] = pairs{}
+		l[uint32(n)] = optionsFlag{}
 	}
-	return pairs(l[uint32(n)]).Set(pair)
-}
-
-// parseAround parses flags that stand before and behind one argument, what. The exit code
-// is negative where there is none yet.
-func parseAround(flags *flag.FlagSet, args []string, what string) (argument string, exit int) {
-	arguments, exit := parseAmong(flags, args)
-	if exit >= 0 {
-		return "", exit
-	}
-	if len(arguments) != 1 {
-		fmt.Fprintf(flags.Output(), "%s wants one argument, %s\n", flags.Name(), what)
-		return "", 2
-	}
-	return arguments[0], -1
-}
-
-// parseAmong parses flags that stand before, between and behind arguments. The exit code is
-// negative where there is none yet.
-func parseAmong(flags *flag.FlagSet, args []string) (arguments []string, exit int) {
-	for {
-		switch err := flags.Parse(args); {
-		case errors.Is(err, flag.ErrHelp):
-			return nil, 0
-		case err != nil:
-			return nil, 2
-		case flags.NArg() == 0:
-			return arguments, -1
-		}
-		arguments, args = append(arguments, flags.Arg(0)), flags.Args()[1:]
-	}
-}
-
-func newFlags(name, synopsis string, stderr io.Writer) *flag.FlagSet {
-	flags := flag.NewFlagSet("ssmr-server plugin "+name, flag.ContinueOnError)
-	flags.SetOutput(stderr)
-	flags.Usage = func() {
-		fmt.Fprintf(stderr, "ssmr-server plugin %s [flags] %s\n", name, synopsis)
-		flags.PrintDefaults()
-	}
-	return flags
-}
-
-// failed prints an error; it returns the exit code.
-func failed(stderr io.Writer, err error) int {
-	fmt.Fprintln(stderr, "ssmr-server:", err)
-	return 1
-}
-
-func initPlugin(args []string, stdout, stderr io.Writer) int {
-	var cfg scaffold.Config
-	flags := newFlags("init", "<folder>", stderr)
-	flags.StringVar(&cfg.Name, "name", "", "the policy's `name`; default: the folder's")
-	flags.StringVar(&cfg.Module, "module", "", "the `path` of its Go module; default: example.com/<name>-policy")
-	checkout := flags.String("ssmr", "", "a `folder` with the source of ssmr that the module is to use, on this machine; default: it gets a copy of the SDK")
-	var exit int
-	if cfg.Dir, exit = parseAround(flags, args, "the folder of the new policy"); exit >= 0 {
-		return exit
-	}
-	if *checkout != "" {
-		var err error
-		if cfg.Source, err = scaffold.Checkout(*checkout); err != nil {
-			return failed(stderr, err)
-		}
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	result, err := scaffold.Write(ctx, cfg)
-	if err != nil {
-		return failed(stderr, err)
-	}
-	source := "version " + result.Source.Version
-	if folder := result.Source.Folder(); folder != "" {
-		source = "the source in " + folder
-	}
-	fmt.Fprintf(stdout, `policy %s, in %s: %s
-it uses %s of ssmr
-
-  cd %s
-  go test ./...
-  go build -o %s .
-  ssmr-server plugin verify ./%[6]s
-`, result.Name, cfg.Dir, strings.Join(result.Files, ", "), source, cfg.Dir, result.Program)
-	return 0
-}
-
-func verifyPlugin(args []string, stdout, stderr io.Writer) int {
-	cfg := verify.Config{Options: pairs{}, TableOptions: pairs{}}
-	flags := newFlags("verify", "<program>", stderr)
-	flags.Var(pairs(cfg.Options), "option", "an option of the policy, `name=value`; may be repeated")
-	flags.Var(pairs(cfg.TableOptions), "table-option", "an option of the table's placement, `name=value`; may be repeated")
-	flags.DurationVar(&cfg.Deadline, "deadline", 50*time.Millisecond, "what a call may take")
-	flags.BoolVar(&cfg.PlainText, "plain-text", false, "the policy does without mutual TLS")
-	flags.Var((*list)(&cfg.Env), "env", "the `name` of a variable of the environment that the policy gets; may be repeated")
-	columns := flags.String("columns", "", "the `columns` of the table that it is asked about, as in \"id bigint, tenant text\"")
-	key := flags.String("key", "", "the `columns` of that table's key; default: the first")
-	group := flags.String("group", "", "the `columns` whose values rows of a group have in common, the first of the key; default: it has no groups")
-	verbose := flags.Bool("v", false, "show what the policy logs")
-	var exit int
-	if cfg.Program, exit = parseAround(flags, args, "the path of a program"); exit >= 0 {
-		return exit
-	}
-	if *columns != "" || *key != "" || *group != "" {
-		var err error
-		if cfg.Table, err = verify.ParseTable(*columns, *key, *group); err != nil {
-			return failed(stderr, err)
-		}
-	}
-	if *verbose {
-		cfg.Logger = slog.New(slog.NewTextHandler(stderr, nil))
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	report, err := verify.Run(ctx, cfg)
-	if err != nil {
-		return failed(stderr, err)
-	}
-	report.Print(stdout)
-	if !report.OK() {
-		return 1
-	}
-	return 0
-}
-
-func simulatePlugin(args []string, stdout, stderr io.Writer) int {
-	cfg := simulate.Config{Labels: labels{}, Candidate: simulate.Choice{Options: pairs{}, TableOptions: pairs{}}}
-	against := simulate.Choice{Options: pairs{}, TableOptions: pairs{}}
-	flags := newFlags("simulate", "<program or built-in policy>", stderr)
-	flags.Var((*list)(&cfg.Traces), "trace", "a `file` that a server has recorded (trace.file); may be repeated, for those of several nodes")
-	flags.IntVar(&cfg.Partitions, "partitions", 0, "the `number` of partitions; default: as recorded")
-	flags.Var(labels(cfg.Labels), "label", "a label of a partition beside those recorded, `partition:name=value`; may be repeated")
-	flags.Var((*list)(&cfg.Tables), "table", "the `name` of a table that the policies place; may be repeated; default: all that they accept")
-	flags.Var(pairs(cfg.Candidate.Options), "option", "an option of the policy, `name=value`; may be repeated")
-	flags.Var(pairs(cfg.Candidate.TableOptions), "table-option", "an option of the tables' placement, `name=value`; may be repeated")
-	flags.StringVar(&against.Policy, "against", "", "the `policy` to compare with, a program or a built-in one; default: as recorded")
-	flags.Var(pairs(against.Options), "against-option", "an option of that policy, `name=value`; may be repeated")
-	flags.Var(pairs(against.TableOptions), "against-table-option", "an option of the tables' placement by that policy, `name=value`; may be repeated")
-	flags.DurationVar(&cfg.Deadline, "deadline", 50*time.Millisecond, "what a call may take")
-	flags.BoolVar(&cfg.Candidate.PlainText, "plain-text", false, "the policies do without mutual TLS")
-	flags.Var((*list)(&cfg.Env), "env", "the `name` of a variable of the environment that the policies get; may be repeated")
-	asJSON := flags.Bool("json", false, "print the report as JSON")
-	verbose := flags.Bool("v", false, "show what the policies log")
-	var exit int
-	if cfg.Candidate.Policy, exit = parseAround(flags, args, "the path of a program, or the name of a built-in policy"); exit >= 0 {
-		return exit
-	}
-	if len(cfg.Traces) == 0 {
-		fmt.Fprintln(stderr, "ssmr-server plugin simulate wants a --trace")
-		return 2
-	}
-	if against.PlainText = cfg.Candidate.PlainText; against.Policy != "" {
-		cfg.Against = &against
-	}
-	if *verbose {
-		cfg.Logger = slog.New(slog.NewTextHandler(stderr, nil))
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	report, err := simulate.Run(ctx, cfg)
-	if err != nil {
-		return failed(stderr, err)
-	}
-	if *asJSON {
-		if err := report.WriteJSON(stdout); err != nil {
-			return failed(stderr, err)
-		}
-		return 0
-	}
-	report.Print(stdout)
-	return 0
+	return optionsFlag(l[uint32(n)]).Set(label)
 }

@@ -10,27 +10,32 @@ import (
 )
 
 const (
-	// lookEvery is the time between two looks at who has the processors.
-	lookEvery = 20 * time.Millisecond
-	// tooLate is how long a goroutine may wait for a processor where none computes for long.
-	tooLate = 3 * time.Millisecond
-	// longRun is what goroutines compute at a time, on average, where some do not stop. A look-up keeps a processor for
-	// some 30 µs; transactions that read ranges of a hundred rows come to 400 µs on a slow machine.
+	// sampleInterval is the interval between samples of the CPU load.
+	sampleInterval = 20 * time.Millisecond
+	// maxSchedulingDelay is the wakeup delay above which the processors count as saturated.
+	maxSchedulingDelay = 3 * time.Millisecond
+	// longRun is the average time per goroutine run above which CPU-bound work is assumed. A key
+	// lookup runs for about 30 µs, and a read of 100 rows for up to 400 µs on a slow machine.
 	longRun = 500 * time.Microsecond
-	// leastWork is what the process has to compute between two looks for the average to say anything.
-	leastWork = 2 * time.Millisecond
-	// moreThreads are added at a time, mostThreads at most, and stay for calm after the last long computation.
-	moreThreads = 16
-	mostThreads = 4 * moreThreads
-	calm        = time.Second
+	// minCPUTime is the CPU time that a sample must cover for its average to be meaningful.
+	minCPUTime = 2 * time.Millisecond
+	// GOMAXPROCS is raised in steps of threadStep, by at most maxExtraThreads. It is reset when
+	// no CPU-bound work has been seen for coolDown.
+	threadStep      = 16
+	maxExtraThreads = 4 * threadStep
+	coolDown        = time.Second
 )
 
-// shareProcessors leaves it to the operating system to divide the processors, until ctx ends, while long computations
-// keep them busy. Go's scheduler has a goroutine that becomes ready wait behind each of these, for 10 ms, and a
-// statement passes several goroutines; the operating system lets a thread that has slept go first. So the runtime
-// gets more threads than there are processors. They would cost short statements a tenth of their processor time, and
-// are there only while they help. One more is there while the process writes to disk: the thread that syncs the log
-// keeps its place in the runtime meanwhile. Whoever has set GOMAXPROCS stays the master.
+// shareProcessors raises GOMAXPROCS while CPU-bound statements saturate the processors. It runs
+// until ctx is done, and does nothing if GOMAXPROCS is set in the environment.
+//
+// Go's scheduler makes a runnable goroutine wait up to 10 ms for each CPU-bound goroutine, and a
+// statement passes through several goroutines. With more threads than processors, the kernel
+// schedules instead, and it prefers threads that have just woken up. The extra threads cost short
+// statements a tenth of their CPU time, so they are removed when the load ends.
+//
+// One extra thread is also kept while the process writes to disk, because the thread that syncs
+// the log keeps its scheduler slot during the system call.
 func shareProcessors(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
@@ -41,7 +46,7 @@ func shareProcessors(ctx context.Context) {
 	work := newWorkMeter()
 	for ctx.Err() == nil {
 		asleep := time.Now()
-		time.Sleep(lookEvery)
+		time.Sleep(sampleInterval)
 		now := time.Now()
 		if work.long() {
 			busy = now
@@ -50,12 +55,12 @@ func shareProcessors(ctx context.Context) {
 			writing = now
 		}
 		switch {
-		case busy == now && now.Sub(asleep) > lookEvery+tooLate && more < mostThreads:
-			more += moreThreads
-		case more > 0 && now.Sub(busy) > calm:
+		case busy == now && now.Sub(asleep) > sampleInterval+maxSchedulingDelay && more < maxExtraThreads:
+			more += threadStep
+		case more > 0 && now.Sub(busy) > coolDown:
 			more = 0
 		}
-		if now.Sub(writing) < calm {
+		if now.Sub(writing) < coolDown {
 			threads.set(max(more, 1))
 		} else {
 			threads.set(more)
@@ -63,7 +68,8 @@ func shareProcessors(ctx context.Context) {
 	}
 }
 
-// addedThreads are those beyond what the runtime takes by itself. Without any it follows a container's changed limit again.
+// addedThreads is the amount by which GOMAXPROCS exceeds its default. At 0, the runtime tracks
+// changes of the container's CPU limit again.
 type addedThreads int
 
 func (a *addedThreads) set(n int) {
@@ -77,14 +83,14 @@ func (a *addedThreads) set(n int) {
 	*a = addedThreads(n)
 }
 
-// workMeter measures how long goroutines compute at a time.
+// workMeter measures the average CPU time per goroutine run.
 type workMeter struct {
-	waits []metrics.Sample // how long goroutines that were ready have waited: one in eight is counted
+	waits []metrics.Sample // scheduling latencies; the runtime samples one run in eight
 	begun uint64
 	spent time.Duration
 
-	blocks int64 // written so far
-	wrote  bool  // between the last two calls of long
+	blocks int64 // disk blocks written so far
+	wrote  bool  // whether blocks were written between the last two calls of long
 }
 
 func newWorkMeter() *workMeter {
@@ -93,7 +99,7 @@ func newWorkMeter() *workMeter {
 	return m
 }
 
-// long reports whether some have computed for long since the last call.
+// long reports whether the average run since the last call exceeded longRun.
 func (m *workMeter) long() bool {
 	const counted = 8
 	metrics.Read(m.waits)
@@ -109,5 +115,5 @@ func (m *workMeter) long() bool {
 	work, runs := spent-m.spent, begun-m.begun
 	m.spent, m.begun = spent, begun
 	m.wrote, m.blocks = int64(usage.Oublock) != m.blocks, int64(usage.Oublock)
-	return work >= leastWork && work > time.Duration(runs)*longRun
+	return work >= minCPUTime && work > time.Duration(runs)*longRun
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestProcessorsAreShared: while computations keep all processors there are more threads, and none afterwards.
+// GOMAXPROCS is raised while CPU-bound goroutines saturate the processors, and is reset afterwards.
 func TestProcessorsAreShared(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	usual := runtime.GOMAXPROCS(0)
@@ -30,7 +30,7 @@ func TestProcessorsAreShared(t *testing.T) {
 	await := func(more bool) {
 		for deadline := time.Now().Add(time.Minute); (runtime.GOMAXPROCS(0) > usual+1) != more; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
-				t.Errorf("%d threads, and %d as a rule, where more should be %v", runtime.GOMAXPROCS(0), usual, more)
+				t.Errorf("GOMAXPROCS is %d, default %d; want raised = %v", runtime.GOMAXPROCS(0), usual, more)
 				return
 			}
 		}
@@ -41,7 +41,7 @@ func TestProcessorsAreShared(t *testing.T) {
 	await(false)
 }
 
-// TestThreadForTheDisk: there is one more while the process writes, and none afterwards.
+// GOMAXPROCS is raised by one while the process writes to disk, and is reset afterwards.
 func TestThreadForTheDisk(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "")
 	file := filepath.Join(t.TempDir(), "log")
@@ -54,7 +54,7 @@ func TestThreadForTheDisk(t *testing.T) {
 	work := newWorkMeter()
 	write()
 	if work.long(); !work.wrote {
-		t.Skip("the temporary folder is not on a disk")
+		t.Skip("the temporary directory is not on a disk")
 	}
 	usual := runtime.GOMAXPROCS(0)
 	ctx, stop := context.WithCancel(t.Context())

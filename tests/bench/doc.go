@@ -8,7 +8,7 @@
 //	go run ./tests/bench -clients 16,64 -only transfer1,transfer2,contended,shares
 //	go run ./tests/bench -clients 1,16,64 -against /tmp/ssmr-server.old   # another version, in place of PostgreSQL
 //	go run ./tests/bench -clients 16,64 -time 3s -only policyinserts,tenants
-//	go run ./tests/bench -clients 16,64 -groups 4 -only rooms
+//	go run ./tests/bench -clients 16,64 -raft-groups 4 -only rooms
 //	go run ./tests/bench -clients 16,64 -only read_only,read_write,tpcc   # sysbench's OLTP, and TPC-C's transactions
 //	go run ./tests/bench -only tpch -scale 0.1   # TPC-H's queries, on one server each
 //	go run ./tests/bench -only copy              # COPY of 1,000,000 rows of 100 bytes, in and out
@@ -27,7 +27,7 @@
 // or in one message, and of one statement, and how many of them touched one partition. What
 // they gain by their placement they gain of the commit: to send and answer seven messages
 // costs the same everywhere. In tenantsnear the clients of each tenant are at the node that
-// leads its objects, in place of all at one. -groups 4 has a Raft group for each partition;
+// leads its objects, in place of all at one. -raft-groups 4 has a Raft group for each partition;
 // in one group a transaction over partitions is one log entry, too. rooms: the last messages of a room are read, and one is
 // posted, where messages are placed by hash, by a policy one by one, and as groups; with all clients at one node, and at all
 // nodes. "processor ms" is what a transaction has cost all nodes together. joins: orders

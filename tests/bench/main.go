@@ -70,7 +70,7 @@ func main() {
 	flag.StringVar(&only, "only", "read,update,hot,insert", "kinds of traffic; also read_only, read_write (sysbench's OLTP), tpcc (TPC-C's transactions), tpcb (pgbench's tpcb-like, scales 1 and 10), transfer1, transfer2 (transactions within one partition, and over two), transfer1s, transfer2s (the same as one statement), contended, contendeds (10 accounts), shares (of transfers over two partitions), tls (reads with TLS and without, for each system), copy (by itself: COPY of 1,000,000 rows, in and out), scans (by itself: statements that read 500,000 rows), and, without PostgreSQL, policyinserts (inserts by placement) tenants and tenantsnear (transactions over five objects of a tenant, by placement, with all clients at one node, and near their tenants), rooms (a chat, by placement), joins (orders and their lines, by placement), indexes (what a local index costs), indexbuilds (by itself: indexes on 1,000,000 rows beside traffic), and groupmove (a large group moves beside traffic)")
 	flag.IntVar(&o.size, "size", 64, "megabytes of the group that groupmove moves")
 	flag.IntVar(&o.nodes, "nodes", 3, "nodes of ssmr, and PostgreSQL servers")
-	flag.IntVar(&o.groups, "groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
+	flag.IntVar(&o.groups, "raft-groups", 0, "Raft groups that the partitions of ssmr share; 0 for as few as can be")
 	flag.StringVar(&o.protocol, "protocol", "prepared", "how statements are sent, as pgbench -M: prepared, or simple, with their values in their texts")
 	flag.StringVar(&o.isolation, "isolation", "read committed", "isolation level of both systems: 'read committed' or 'serializable'")
 	flag.StringVar(&o.against, "against", "", "the program of another version of ssmr-server, to compare with in place of PostgreSQL")
@@ -199,7 +199,11 @@ func startPostgres(r *reporter, o options) system {
 
 // serverFlags returns the flags that every ssmr-server of the run gets, followed by more.
 func (o options) serverFlags(more ...string) []string {
-	return append([]string{"--groups", strconv.Itoa(o.groups), "--isolation", o.isolation}, more...)
+	flags := []string{"--isolation", o.isolation}
+	if o.groups != 0 {
+		flags = append(flags, "--raft-groups", strconv.Itoa(o.groups))
+	}
+	return append(flags, more...)
 }
 
 // startCluster starts ssmr; an empty program is that of this checkout.

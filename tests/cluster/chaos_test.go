@@ -66,7 +66,7 @@ func runChaos(t *testing.T, placement, groups string) {
 		s = uint64(time.Now().UnixNano())
 	}
 	t.Logf("seed %d", s)
-	cluster := harness.Start(t, 3, "--groups", groups)
+	cluster := harness.Start(t, 3, "--raft-groups", groups)
 	ctx := context.Background()
 	conn := harness.Connect(t, cluster.Nodes[0])
 	harness.MustExec(t, conn, fmt.Sprintf("CREATE TABLE register (%s) WITH (placement = '%s')", register.Columns, placement))

@@ -26,7 +26,7 @@ const addresses = 12
 // parents that others delete, while rows move and a node is lost and comes back. In the end no value is
 // there twice, no child is without its parent, and the entries of the index are those of the rows.
 func TestConstraintsHoldUnderRaces(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "2")
+	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 0)
@@ -135,7 +135,7 @@ func change(r *rand.Rand) string {
 // TestHotParent has transactions of all nodes add children to one parent, which is updated meanwhile. None waits for
 // another, as all are driven by one goroutine; who would delete the parent does.
 func TestHotParent(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "2")
+	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	must := func(conn *pgx.Conn, sql string) {

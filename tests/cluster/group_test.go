@@ -55,7 +55,7 @@ func moveGroups(t *testing.T, placement string) {
 // meanwhile, also where a node is lost; that a cancelled move leaves it where it is; and that no copy is left of either.
 func TestLargeGroupMoves(t *testing.T) {
 	for _, groups := range []string{"1", "4"} {
-		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, "--groups", groups)) })
+		t.Run(groups+" Raft groups", func(t *testing.T) { moveLargeGroup(t, harness.Start(t, 3, "--raft-groups", groups)) })
 	}
 }
 
@@ -145,7 +145,7 @@ func TestCascadesChangeGroups(t *testing.T) {
 // TestMovesWaitForLocks holds that a move to another Raft group takes no locks away: what is free goes on, the rest follows when
 // the transaction has ended, and that commits.
 func TestMovesWaitForLocks(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, "--groups", "4")
+	ctx, cluster := context.Background(), harness.Start(t, 3, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct {
 		table, options, moved string
@@ -207,7 +207,7 @@ func TestMovesWaitForLocks(t *testing.T) {
 
 // TestMoveToPolicyAsksAgain holds that an object does not go where its policy wanted it before the holder of its lock changed it.
 func TestMoveToPolicyAsksAgain(t *testing.T) {
-	ctx, cluster := context.Background(), harness.Start(t, 3, "--groups", "4")
+	ctx, cluster := context.Background(), harness.Start(t, 3, "--raft-groups", "4")
 	mover, holder, conn := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1]), harness.Connect(t, cluster.Nodes[2])
 	for _, c := range []struct{ options, moved string }{{"", "t"}, {", 'placement.group' = 'id'", "GROUP t"}} {
 		places := func() (list string) {
@@ -355,7 +355,7 @@ func partitionsAsked(t *testing.T, conn *pgx.Conn, sql string) string {
 		t.Fatal(err)
 	}
 	for _, line := range lines {
-		if asked, found := strings.CutPrefix(line, "Partitions: "); found {
+		if asked, found := strings.CutPrefix(line, "Partition IDs: "); found {
 			return asked
 		}
 	}
@@ -387,7 +387,7 @@ func TestGroupsAsTheyAreSeen(t *testing.T) {
 // TestUniqueEntriesLiveInGroups holds that the entries of a unique index which includes the group's columns are where their rows are, that
 // they move with them, and that those of an index which is gone, or never came to be, keep no group from moving.
 func TestUniqueEntriesLiveInGroups(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "4")
+	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	ctx, conn, other := context.Background(), harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	harness.MustExec(t, conn, "CREATE TABLE member (team int, id int, email text, about text, PRIMARY KEY (team, id), UNIQUE (email, team)) WITH (placement = 'least_loaded', 'placement.group' = 'team')")
 	const rows = 4500 // a load

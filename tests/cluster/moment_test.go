@@ -17,7 +17,7 @@ import (
 // TestAbsentRowsAreOfOneState holds that a transaction which has seen a row does not miss another one that was deleted together with
 // it, where the partition that it asks for this one has never had it: its group, or its id, has come there since.
 func TestAbsentRowsAreOfOneState(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "4")
+	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	for _, placement := range []string{"hash", "least_loaded"} {
 		for _, rest := range []string{"id = 1", "true"} { // the group stays, or is forgotten
@@ -47,7 +47,7 @@ func TestAbsentRowsAreOfOneState(t *testing.T) {
 // TestSchemaIsOfOneState holds that a transaction which has seen a row does not see a schema change that was committed together with a
 // change of that row. Partitions need not tell of it: they may have heard of the new table before its COMMIT.
 func TestSchemaIsOfOneState(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "4")
+	cluster := harness.Start(t, 3, "--raft-groups", "4")
 	admin, reader := harness.Connect(t, cluster.Nodes[0]), harness.Connect(t, cluster.Nodes[1])
 	exec := func(sql string) { harness.MustExec(t, admin, sql) }
 	changes := []string{"TRUNCATE other", "ALTER TABLE other ADD COLUMN more int DEFAULT 7"}
@@ -78,7 +78,7 @@ func TestSchemaIsOfOneState(t *testing.T) {
 // TestStrongerLockIsOfOneState holds that a lock does not vouch for a row that has changed before it was made stronger, by a statement
 // that failed before it read the row.
 func TestStrongerLockIsOfOneState(t *testing.T) {
-	node := harness.Start(t, 1, "--groups", "1").Nodes[0]
+	node := harness.Start(t, 1, "--raft-groups", "1").Nodes[0]
 	other, reader := harness.Connect(t, node), harness.Connect(t, node)
 	harness.MustExec(t, other, "CREATE TABLE seen (id int PRIMARY KEY, n int); INSERT INTO seen VALUES (1, 0), (2, 0), (3, 0)")
 	for id := 1; id <= 3; id++ {

@@ -28,7 +28,7 @@ var probing = flag.Duration("probing", 8*time.Second, "how long transactions rea
 func TestTransactionSeesOneState(t *testing.T) {
 	s := cmp.Or(*seed, rand.Uint64())
 	t.Logf("seed %d", s)
-	w := &witness{t: t, cluster: harness.Start(t, 3, "--groups", "4"), states: []model{{}}}
+	w := &witness{t: t, cluster: harness.Start(t, 3, "--raft-groups", "4"), states: []model{{}}}
 	harness.MustExec(t, harness.Connect(t, w.cluster.Nodes[0]), modelSchema())
 
 	var running sync.WaitGroup

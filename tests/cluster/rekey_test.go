@@ -16,7 +16,7 @@ import (
 // TestAnotherKeyKeepsThePlace holds that a row whose key is updated stays where it is, with its pin and its history, and that an
 // update which is taken back leaves no pin.
 func TestAnotherKeyKeepsThePlace(t *testing.T) {
-	cluster := harness.Start(t, 3, "--groups", "2")
+	cluster := harness.Start(t, 3, "--raft-groups", "2")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	conn := connectTo(ctx, t, cluster, 1)

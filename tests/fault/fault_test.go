@@ -77,7 +77,7 @@ func TestFailures(t *testing.T) {
 // TestReadCommitted holds that nobody is told 40001 under READ COMMITTED while nothing fails, whatever is done to the tables, and
 // though their rows go from one Raft group to another.
 func TestReadCommitted(t *testing.T) {
-	hold(t, mix(t, build(t, "fault"), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
+	hold(t, mix(t, build(t, "fault"), *duration/2, "-traffic", "bank,committed,register,set", "-clients", "3", "-raft-groups", "4", "-failure", "none", "-moves", "-policies", "-schema", "-indexes"))
 }
 
 // TestCheckersFindPlantedBugs checks the checkers: each bug that is planted is found, and

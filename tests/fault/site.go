@@ -62,7 +62,7 @@ type siteConfig struct {
 // newSite starts a cluster.
 func newSite(r harness.Reporter, cfg siteConfig, log *history, v *verdict, say func(string, ...any)) (*site, error) {
 	s := &site{log: log, verdict: v, say: say, hooks: cfg.hooks, clocks: cfg.clocks}
-	cluster := harness.Prepare(r, cfg.nodes, "--groups", strconv.Itoa(cfg.groups))
+	cluster := harness.Prepare(r, cfg.nodes, "--raft-groups", strconv.Itoa(cfg.groups))
 	var names, addresses []string
 	if cfg.nodes > 1 {
 		for part := range strings.SplitSeq(cluster.Nodes[0].Argument("--cluster-nodes"), ",") {

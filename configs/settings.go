@@ -1,0 +1,151 @@
+package configs
+
+import (
+	"strconv"
+	"time"
+)
+
+// setting defines one configuration setting.
+type setting struct {
+	name         string // the dotted YAML path, for example "log.format"
+	defaultValue string // in command-line syntax
+	help         string
+	binding
+}
+
+// section is a set of related settings that share a heading in the help and the reference.
+type section struct {
+	title    string
+	settings []setting
+}
+
+const maxPartitions = 1024
+
+// renamed maps former names of settings to their current names.
+var renamed = map[string]string{"groups": "raft-groups"}
+
+// sections defines all settings, in the order in which they are printed.
+var sections = []section{
+	{"Node", []setting{
+		{"node", "n1", "name of this node",
+			nameValue(func(c *Config) *string { return (*string)(&c.Node) })},
+		{"data-dir", "./ssmr-data", "directory that stores this node's data",
+			bind("path", "a path", func(c *Config) *string { return &c.DataDir }, setText, strconv.Quote)},
+		{"listen", "127.0.0.1:5433", "address on which to accept PostgreSQL clients",
+			bind("host:port", "host:port, where port 0 selects a free port", func(c *Config) *string { return &c.Listen }, setAddress, unquoted)},
+		{"debug-listen", "", "address on which to serve Go profiles (net/http/pprof); profiling uses extra memory and is disabled if this is empty",
+			optionalAddressValue(func(c *Config) *string { return &c.DebugListen })},
+		{"database", "", "name of the initial database; if empty, clients reach it under any name that no other database has",
+			bind("name", "a name, or empty", func(c *Config) *string { return &c.Database }, setOptionalText, strconv.Quote)},
+		{"isolation", "read committed", "default transaction isolation level",
+			caseInsensitive(choiceValue(func(c *Config) *string { return &c.Isolation }, "read committed", "repeatable read", "serializable", "read uncommitted"))},
+	}},
+	{"Cluster", []setting{
+		{"partitions", "4", "number of partitions; only used when the cluster is created",
+			intValue(func(c *Config) *int { return &c.Partitions }, 1, maxPartitions)},
+		{"raft-groups", "0", "number of Raft groups that replicate the partitions, at most one per partition; 0, the default, selects the minimum for the number of nodes; only used when the cluster is created",
+			intValue(func(c *Config) *int { return &c.RaftGroups }, 0, maxPartitions)},
+		{"cluster.name", "ssmr", "name of the cluster; nodes with a different cluster name are rejected",
+			nameValue(func(c *Config) *string { return &c.Cluster.Name })},
+		{"cluster.nodes", "", "names and cluster addresses of all nodes, as in n1=host:port,n2=host:port; empty for a single node",
+			binding{typeName: "list", allowed: "a list of {name: ..., address: host:port}, or n1=host:port,n2=host:port", set: setNodes, format: formatNodes}},
+		{"cluster.listen", "", "address on which to accept other nodes; if empty, this node's address in cluster.nodes is used",
+			optionalAddressValue(func(c *Config) *string { return &c.Cluster.Listen })},
+		{"cluster.leadership", "follow", "whether Raft leadership moves to the node that sends the most commands",
+			choiceValue(func(c *Config) *string { return &c.Cluster.Leadership }, "follow", "stay")},
+	}},
+	{"Security", []setting{
+		{"tls.dir", "", "directory that contains ca.crt, NODE.crt and NODE.key, as created by ssmr-server cert",
+			optionalPathValue(func(c *Config) *string { return &c.TLS.Dir })},
+		{"tls.ca", "", "PEM file of the certificate authorities that sign node and client certificates; overrides ca.crt in tls.dir",
+			optionalPathValue(func(c *Config) *string { return &c.TLS.CA })},
+		{"tls.certificate", "", "PEM file of this node's certificate; overrides NODE.crt in tls.dir",
+			optionalPathValue(func(c *Config) *string { return &c.TLS.Certificate })},
+		{"tls.key", "", "PEM file of this node's private key; overrides NODE.key in tls.dir",
+			optionalPathValue(func(c *Config) *string { return &c.TLS.Key })},
+		{"access", "host all all localhost trust; host all all all scram-sha-256", "client authentication rules in the format of PostgreSQL's pg_hba.conf; the first matching rule applies",
+			binding{typeName: "rules", set: setAccess, format: formatAccess,
+				allowed: "a list of rules, or rules separated by semicolons; a rule is host|hostssl|hostnossl DATABASE USER ADDRESS trust|reject|scram-sha-256|cert"}},
+		{"insecure", "false", "start even if other machines could connect without authentication",
+			bind("bool", "true or false", func(c *Config) *bool { return &c.Insecure }, setBool, strconv.FormatBool)},
+	}},
+	{"Logging", []setting{
+		{"log.format", "text", "format of the server log",
+			choiceValue(func(c *Config) *string { return &c.Log.Format }, "text", "json")},
+		{"log.level", "info", "minimum severity of logged messages",
+			choiceValue(func(c *Config) *string { return &c.Log.Level }, "debug", "info", "warn", "error")},
+		{"audit", "off", "destination of the audit log (off, log or a file), which records logins, failed logins, schema changes and role changes",
+			bind("string", "off, log (the server log), or the path of a file", func(c *Config) *string { return &c.Audit }, setAudit, strconv.Quote)},
+	}},
+	{"Limits", []setting{
+		{"limits.memory", "50%", "memory limit of the process, including caches, as a size or a percentage; caches shrink if the limit is low, and sessions share the rest",
+			bind("size", "a size from 256MiB to 64TiB, or 5% to 90% of the memory of the machine or cgroup", func(c *Config) *Memory { return &c.Limits.Memory }, setMemory, formatMemory)},
+		{"limits.connections", "1000", "maximum number of concurrent client connections",
+			intValue(func(c *Config) *int { return &c.Limits.Connections }, 1, 100_000)},
+		{"limits.message", "64MiB", "maximum size of a protocol message from a client",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.MessageBytes }, 64<<10, 1<<30)},
+		{"limits.sort-memory", "64MiB", "memory that one sort, aggregation or join may use before it spills to disk",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.SortBytes }, 1<<20, 64<<30)},
+		{"limits.temporary-files", "16GiB", "disk space for the temporary files of sorts, aggregations, joins and bulk loads; one session may use at most half",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.TemporaryBytes }, 1<<20, 1<<50)},
+		{"limits.transaction", "512MiB", "memory for the read set and the writes of one transaction; a large COPY uses temporary files instead",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.TransactionBytes }, 1<<20, 64<<30)},
+		{"limits.location-cache", "64MiB", "size of this node's cache of object locations",
+			sizeValue(func(c *Config) *int64 { return &c.Limits.LocationCacheBytes }, 1<<20, 64<<30)},
+		{"limits.snapshot-age", "4h", "how long a READ ONLY transaction may use its snapshot; an open snapshot keeps old data on disk",
+			durationValue(func(c *Config) *time.Duration { return &c.Limits.SnapshotAge }, time.Second, 720*time.Hour)},
+	}},
+	{"Storage", []setting{
+		{"storage.cache", "128MiB", "size of the block cache; in addition, the object cache gets half this size, and the column cache gets a quarter of it plus an eighth of limits.memory above 1GiB",
+			sizeValue(func(c *Config) *int64 { return &c.Storage.CacheBytes }, 8<<20, 1<<40)},
+		{"storage.memtable", "32MiB", "size of each memtable, which buffers writes until they are flushed to a table file; a node has several memtables",
+			sizeValue(func(c *Config) *int64 { return &c.Storage.MemtableBytes }, 1<<20, 1<<30)},
+		{"storage.compare-interval", "10m", "pause between background comparisons of the replicas' checksums; extended if a comparison takes more than a tenth of it",
+			durationValue(func(c *Config) *time.Duration { return &c.Storage.CompareInterval }, 100*time.Millisecond, 8760*time.Hour)},
+	}},
+	{"Timing", []setting{
+		{"timing.heartbeat", "700ms", "how long a follower waits without hearing from the leader before it starts an election",
+			durationValue(func(c *Config) *time.Duration { return &c.Timing.Heartbeat }, 50*time.Millisecond, time.Minute)},
+		{"timing.leader-wait", "10s", "how long a statement waits for a Raft leader before it fails; raised to at least five times timing.heartbeat",
+			durationValue(func(c *Config) *time.Duration { return &c.Timing.LeaderWait }, time.Second, time.Hour)},
+		{"timing.drain", "10s", "how long running statements may continue after SIGTERM",
+			durationValue(func(c *Config) *time.Duration { return &c.Timing.Drain }, 0, time.Hour)},
+	}},
+	{"Plugins", []setting{
+		{"plugins.dir", "", "directory that contains the placement plugins; if empty, the directory \"plugins\" next to the data directory is used",
+			optionalPathValue(func(c *Config) *string { return &c.Plugins.Dir })},
+		{"plugins.start", "boot", "whether plugins start with the server or on first use",
+			binding{typeName: "string", allowed: "boot or use", choices: []string{"boot", "use"}, set: setPluginsStart, format: formatPluginsStart}},
+		{"plugins.env", "", "names of the environment variables that the server passes on to plugins",
+			binding{typeName: "list", allowed: "a list of names, or NAME,NAME", set: setEnvNames,
+				format: func(c *Config) string { return jsonText(c.Plugins.Env) }}},
+		{"plugins.call-timeout", "50ms", "timeout of one call to a plugin; after a timeout, the table's fallback policy places the objects",
+			durationValue(func(c *Config) *time.Duration { return &c.Plugins.CallTimeout }, time.Millisecond, time.Minute)},
+		{"plugins.start-timeout", "10s", "timeout for starting a plugin",
+			durationValue(func(c *Config) *time.Duration { return &c.Plugins.StartTimeout }, 100*time.Millisecond, 5*time.Minute)},
+		{"plugins.health-interval", "1s", "interval between health checks of a plugin",
+			durationValue(func(c *Config) *time.Duration { return &c.Plugins.HealthInterval }, 10*time.Millisecond, time.Minute)},
+		{"plugins.log-lines", "50", "maximum number of lines that a plugin may log per second; further lines are counted and dropped",
+			intValue(func(c *Config) *int { return &c.Plugins.LogLines }, 1, 10_000)},
+		{"plugins.sha256", "", "expected SHA-256 checksums of plugins, by file name; a plugin with a different checksum is not started",
+			binding{typeName: "map", allowed: "a map {file: SHA-256 in hexadecimal}", set: setChecksums,
+				format: func(c *Config) string { return jsonText(c.Plugins.SHA256) }}},
+		{"plugins.options", "", "options for plugins, by policy name; options given in CREATE PLACEMENT POLICY take precedence",
+			binding{typeName: "map", allowed: "a map {policy: {option: value}}", set: setPolicyOptions,
+				format: func(c *Config) string { return jsonText(c.Plugins.Options) }}},
+	}},
+	{"Tracing", []setting{
+		{"trace.file", "", "file in which to record the objects that commands access, for ssmr-server plugin simulate; the trace contains column values; disabled if empty",
+			optionalPathValue(func(c *Config) *string { return &c.Trace.File })},
+		{"trace.size", "100MB", "maximum size of the trace; the newest records are kept in two files, the older of which has the suffix .1",
+			sizeValue(func(c *Config) *int64 { return &c.Trace.SizeBytes }, 1_000_000, 1<<40)},
+	}},
+}
+
+// settings lists the settings of all sections.
+var settings = func() (all []setting) {
+	for _, s := range sections {
+		all = append(all, s.settings...)
+	}
+	return all
+}()
