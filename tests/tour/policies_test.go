@@ -21,13 +21,13 @@ import (
 // block is a code block of a document, with what stands behind its opening fence.
 var block = regexp.MustCompile("(?ms)^```([a-z ]+)\n(.*?)^```$")
 
-// TestPolicies pastes what docs/policies.md says, in its order: shell lines into one
-// shell, SQL into psql.
+// TestPolicies follows docs/guides/writing-a-plugin.md. It pastes the shell blocks into one
+// shell and the SQL blocks into psql.
 func TestPolicies(t *testing.T) {
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("psql is not installed (Debian: postgresql-client)")
 	}
-	text, err := os.ReadFile(filepath.Join(root, "docs/policies.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/guides/writing-a-plugin.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

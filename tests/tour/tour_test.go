@@ -1,4 +1,4 @@
-// Package tour runs the README's five-minute tour as printed.
+// Package tour runs the examples of the README and the documentation as printed.
 package tour
 
 import (
@@ -45,12 +45,42 @@ func blocksOf(t *testing.T, file, language string) []string {
 	return out
 }
 
-// TestSQL pastes the SQL of the README into psql, in its order.
+// TestSQL builds the README's plugin and pastes the README's SQL into psql.
 func TestSQL(t *testing.T) {
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("psql is not installed (Debian: postgresql-client)")
 	}
-	paste(t, harness.Start(t, 1), blocks(t, "sql"))
+	source, plugins := filepath.Join(t.TempDir(), "main.go"), t.TempDir()
+	if err := os.WriteFile(source, []byte(blocks(t, "go")[0]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("go", "build", "-o", filepath.Join(plugins, "region-policy"), source).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	// The long timeout keeps a slow machine from triggering the fallback policy.
+	cluster := harness.Start(t, 1, "--plugins-dir", plugins, "--plugins-call-timeout", "10s")
+	paste(t, cluster, blocks(t, "sql"))
+	becomes(t, cluster, "eu 1,us 2", "SELECT string_agg(region || ' ' || _partition, ',' ORDER BY id) FROM customer")
+}
+
+// TestDocuments pastes the SQL of each page into psql, on a new server.
+func TestDocuments(t *testing.T) {
+	if _, err := exec.LookPath("psql"); err != nil {
+		t.Skip("psql is not installed (Debian: postgresql-client)")
+	}
+	for _, page := range []string{
+		"getting-started.md",
+		"concepts/transactions.md",
+		"guides/operations.md",
+		"guides/placement.md",
+		"guides/security.md",
+		"reference/sql.md",
+		"reference/system-views.md",
+	} {
+		t.Run(page, func(t *testing.T) {
+			paste(t, harness.Start(t, 1), blocksOf(t, filepath.Join(root, "docs", page), "sql"))
+		})
+	}
 }
 
 // paste pastes blocks of SQL into psql.
