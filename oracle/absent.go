@@ -8,11 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// absent holds the partitions that the driver has found without a leader. What the log
-// intends for them waits until they have one; clients do not.
+// unavailablePartitions is the set of partitions that the driver has found without a leader. Logged work for these
+// partitions waits until they have a leader, but clients receive an error instead of waiting.
 type absent struct{ partitions sync.Map }
 
-// note takes the outcome of a command to a partition.
+// recordResult updates the set from the result of a command sent to partition p.
 func (a *absent) note(p object.PartitionID, err error) {
 	e := pgerror.As(err)
 	switch {
@@ -23,8 +23,8 @@ func (a *absent) note(p object.PartitionID, err error) {
 	}
 }
 
-// delays returns the error of something that is held up because one of these partitions is
-// absent; nil where none is. logged says that it is in the log, and goes on by itself then.
+// blockedError returns an error if a partition in list is unavailable, and nil otherwise. logged means that the
+// blocked operation is already in the log and will resume by itself.
 func (a *absent) delays(what string, logged bool, list []object.PartitionID) error {
 	for _, p := range list {
 		if _, found := a.partitions.Load(p); !found {
@@ -34,13 +34,13 @@ func (a *absent) delays(what string, logged bool, list []object.PartitionID) err
 			return pgerror.Unavailable(fmt.Sprintf("partition %d", p))
 		}
 		return pgerror.New(pgerror.StatementCompletionUnknown, "the %s is not complete: partition %d is not available", what, p).
-			WithDetail("It is logged, and goes on when the partition has a leader again.").
-			WithHint("SELECT * FROM ssmr.nodes tells which nodes this one reaches.")
+			WithDetail("The operation is logged and will resume when the partition has a leader again.").
+			WithHint("Use SELECT * FROM ssmr.nodes to see which nodes are reachable from this node.")
 	}
 	return nil
 }
 
-// partitionsOf lists the partitions that the moves of a request are held up by, if at all.
+// partitionsOfMoves returns the source and destination partitions that a move request depends on.
 func (m *Machine) partitionsOf(w *moveWait) []object.PartitionID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -2,14 +2,14 @@ package oracle
 
 import "sync"
 
-// broadcast wakes everybody who waits for a change.
+// broadcast wakes all goroutines that are waiting for a change.
 type broadcast struct {
 	mu sync.Mutex
-	ch chan struct{} // guarded by mu; nil while nobody waits
+	ch chan struct{} // guarded by mu; nil if there are no waiters
 }
 
-// wait returns a channel that is closed at the next change. Whoever waits takes
-// the channel first and looks at the state then.
+// wait returns a channel that is closed at the next change. To avoid missing a change, call wait before reading the
+// state.
 func (b *broadcast) wait() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()

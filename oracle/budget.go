@@ -8,29 +8,29 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// budgets bounds the moves that policies ask for, by table (catalog.Budget). They are in
-// the leader's memory: the next leader begins with full ones.
+// moveBudgets rate-limits, per table, the moves that placement policies request (catalog.Budget). It exists only in
+// the leader's memory, so a new leader starts with full budgets.
 type budgets struct {
-	now func() time.Time // nil: time.Now
+	now func() time.Time // defaults to time.Now if nil
 
 	mu     sync.Mutex
-	tables map[object.TableID]*bucket // guarded by mu; at most maxSizes
+	tables map[object.TableID]*bucket // guarded by mu; at most maxTrackedTables
 }
 
-// bucket is what there is left to spend: at most what comes in a second. What one object
-// takes may exceed it, and the next ones wait the longer.
+// tokenBucket is the remaining move budget of a table. It holds at most one second's worth of tokens. A large
+// object may overdraw it, which delays the following moves.
 type bucket struct {
 	moves, bytes float64
 	at           time.Time
 }
 
-// payment is what an object's move has taken of a table's budget; the zero payment nothing.
+// budgetCharge is the amount that moving one object took from its table's budget. The zero value means no charge.
 type payment struct {
 	table        object.TableID
 	moves, bytes float64
 }
 
-// take takes a move from a table's budget; false: there is no room for it now.
+// take charges one move to the budget of table t. It returns false if the budget is exhausted.
 func (b *budgets) take(t *catalog.Table, bytes int64) (payment, bool) {
 	limit := &t.Rules.Budget
 	if limit.Moves <= 0 && limit.Bytes <= 0 {
@@ -69,7 +69,7 @@ func (b *budgets) take(t *catalog.Table, bytes int64) (payment, bool) {
 	return paid, true
 }
 
-// giveBack gives back what was taken for moves that were not begun.
+// refund returns the charges for moves that were not started to their tables' budgets.
 func (b *budgets) giveBack(paid []payment, answers []intent) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -21,22 +21,20 @@ const (
 	subscribeRetry      = 50 * time.Millisecond
 	subscribeRetryMost  = time.Second
 
-	gatherItems = 1024    // ids of one call
-	gatherCalls = 4       // calls of one kind at once
-	gatherLimit = 1 << 18 // ids that may wait
+	gatherItems = 1024    // ids in one call to the oracle
+	gatherCalls = 4       // concurrent calls per kind of request
+	gatherLimit = 1 << 18 // ids that may be queued for a call
 )
 
 // CacheConfig configures a node's cache. Zero values mean the defaults.
 type CacheConfig struct {
-	// Bytes bounds the locations that are kept. Default: 64 MiB, which is some
-	// 400,000 objects.
+	// Bytes limits the memory used for cached locations. Default: 64 MiB, or about 400,000 objects.
 	Bytes int64
-	// ReleaseQueue bounds the ids that wait to be released. Default: 65536.
+	// ReleaseQueue limits the number of ids queued for release. Default: 65536.
 	ReleaseQueue int
-	// Silence is how long the stream of updates may say nothing before another
-	// replica is asked. Default: 5 s.
+	// Silence is how long the update stream may be idle before the cache reconnects. Default: 5 s.
 	Silence time.Duration
-	Logger  *slog.Logger // nil: discarded
+	Logger  *slog.Logger // nil discards log output
 }
 
 func (c CacheConfig) withDefaults() CacheConfig {
@@ -55,9 +53,8 @@ func (c CacheConfig) withDefaults() CacheConfig {
 	return c
 }
 
-// Cache is a node's knowledge of the oracle: what the executor asks. Its methods
-// may be called from many goroutines. A wrong cache costs a redirect, never a
-// wrong answer.
+// Cache is a node's cached view of the oracle, used by the executor. It is safe for concurrent use. A stale
+// location costs a redirect but never causes a wrong result.
 type Cache struct {
 	cfg    CacheConfig
 	client *Client
@@ -68,8 +65,8 @@ type Cache struct {
 
 	locations *locations
 	snapshot  atomic.Pointer[catalog.Snapshot]
-	snapshots sync.Mutex // held by who replaces the snapshot
-	newer     broadcast  // the snapshot was replaced
+	snapshots sync.Mutex // held while replacing the catalog snapshot
+	newer     broadcast  // signalled when the catalog snapshot is replaced
 
 	located   gather[object.ID, located]
 	confirmed gather[object.ID, located]
@@ -82,21 +79,21 @@ type Cache struct {
 	misses    atomic.Int64
 	redirects atomic.Int64
 	updates   atomic.Int64
-	heard     atomic.Int64 // when the oracle was last heard of, by steadyNow
+	heard     atomic.Int64 // monotonicNow at the last contact with the oracle
 	// installed is the newest version of the catalog that AwaitInstalled has waited for.
 	installed atomic.Uint64
 }
 
-// located is the oracle's answer for an id: as of a state at least as new as clock.
+// locateResult is the oracle's reply for one id. The location was read from a state at least as new as clock.
 type located struct {
 	location object.Location
 	clock    object.LocationVersion
 }
 
-// NewCache makes a cache and subscribes to the oracle's updates.
+// NewCache creates a cache and subscribes to the oracle's updates.
 func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	if client == nil {
-		return nil, errors.New("oracle: a cache needs a client")
+		return nil, errors.New("oracle: cache requires a client")
 	}
 	c := &Cache{cfg: cfg.withDefaults(), client: client}
 	c.ctx, c.stop = context.WithCancel(context.Background())
@@ -127,8 +124,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	return c, nil
 }
 
-// Close ends what the cache does in the background and waits for it. Calling it
-// again is harmless.
+// Close stops the cache's background goroutines and waits for them. It is idempotent.
 func (c *Cache) Close() {
 	c.stop()
 	c.running.Wait()
@@ -138,9 +134,8 @@ func (c *Cache) Close() {
 	c.refreshed.running.Wait()
 }
 
-// Lookup returns what the cache knows of an object's location. For an object of a
-// static table that is an exception; none means its home, as far as is known. It
-// neither blocks nor allocates.
+// Lookup returns the cached location of an object. For a static table the cache holds only exceptions, so a miss
+// means that the object is presumably at its home partition. Lookup neither blocks nor allocates.
 func (c *Cache) Lookup(id object.ID) (catalog.Located, bool) {
 	id = c.directoryID(id)
 	known, ok := c.locations.lookup(id)
@@ -150,16 +145,16 @@ func (c *Cache) Lookup(id object.ID) (catalog.Located, bool) {
 	return known, ok
 }
 
-// miss counts an id that the cache does not know. What is at its home by the
-// static rule need not be known.
+// countMiss counts a cache miss. Ids of static tables are not counted, because objects at their home partition need
+// not be cached.
 func (c *Cache) miss(id object.ID) {
 	if t := c.Catalog().Placed(id.Table()); t == nil || !t.Placement.Static {
 		c.misses.Add(1)
 	}
 }
 
-// Locate returns where objects live, from the cache or else from the oracle. A
-// zero location was linearizable when it was given: the directory has no entry.
+// Locate returns the locations of objects from the cache, and asks the oracle for those that are not cached. A zero
+// location means that the directory has no entry; that result is linearizable.
 func (c *Cache) Locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
 	entries, of := c.entriesOf(ids)
 	answers, err := c.locate(ctx, entries)
@@ -188,8 +183,7 @@ func (c *Cache) locate(ctx context.Context, ids []object.ID) ([]catalog.Located,
 	return answers, nil
 }
 
-// Confirm asks the oracle, whatever the cache knows, and the cache learns the
-// answers. The answers are linearizable.
+// Confirm bypasses the cache, reads the locations from the oracle and caches them. The results are linearizable.
 func (c *Cache) Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
 	ids, of := c.entriesOf(ids)
 	asked, err := c.confirmed.do(ctx, ids)
@@ -203,7 +197,7 @@ func (c *Cache) Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located
 	return forEach(answers, of, nil)
 }
 
-// ask calls the oracle and learns what it says.
+// fetchLocations reads locations from the oracle and updates the cache with them.
 func (c *Cache) ask(ctx context.Context, ids []object.ID, confirm bool) ([]located, error) {
 	m := locateRequest{confirm: confirm, ids: ids}
 	b, err := c.client.call(ctx, methodLocate, m.append(nil))
@@ -229,10 +223,9 @@ func (c *Cache) ask(ctx context.Context, ids []object.ID, confirm bool) ([]locat
 	return answers, nil
 }
 
-// Assign gives ids that have no location one. The answers are the locations that
-// stand: of ids that had one before, that one. It fails with 40001 where a table
-// is being changed, or does not exist, or a partition must not get objects of it any more
-// (catalog.Rules): none that is barred was given a location then.
+// Assign assigns locations to ids that have none, and returns the current location of every id. An id that already
+// had a location keeps it. Assign fails with 40001 if a table is being changed or does not exist, or if a partition
+// no longer accepts the table's objects (catalog.Rules). No id is assigned to such a partition.
 func (c *Cache) Assign(ctx context.Context, assignments []catalog.Assignment) ([]object.Location, error) {
 	snap := c.Catalog()
 	for i := range assignments {
@@ -248,18 +241,18 @@ func (c *Cache) Assign(ctx context.Context, assignments []catalog.Assignment) ([
 	locations := make([]object.Location, len(asked))
 	for i, a := range asked {
 		if a.barred {
-			return nil, pgerror.New(pgerror.SerializationFailure, "partition %d does not accept objects of the table any more", assignments[i].Partition)
+			return nil, pgerror.New(pgerror.SerializationFailure, "partition %d no longer accepts objects of the table", assignments[i].Partition)
 		}
 		if a.location.Partition == 0 {
-			return nil, pgerror.New(pgerror.SerializationFailure, "the table of an object is being changed, or was dropped")
+			return nil, pgerror.New(pgerror.SerializationFailure, "could not assign a location because the table is being changed or was dropped")
 		}
 		locations[i] = a.location
 	}
 	return forEach(locations, of, nil)
 }
 
-// Assigned says that Entries were given locations of one version, as they were asked for. Those
-// of a large statement do not drive out what is in use.
+// Assigned caches the locations of assignments from Cache.Entries that were granted as requested, all with the
+// given version. The assignments of a large statement do not evict other cache entries.
 func (c *Cache) Assigned(assignments []catalog.Assignment, version object.LocationVersion) {
 	who := anySource
 	if len(assignments) > largeStatement {
@@ -271,7 +264,7 @@ func (c *Cache) Assigned(assignments []catalog.Assignment, version object.Locati
 	}
 }
 
-// largeStatement is the number of objects from which it is a load.
+// largeStatement is the number of assignments above which a statement is treated as a bulk load.
 const largeStatement = 32
 
 func (c *Cache) askAssign(ctx context.Context, items []catalog.Assignment) ([]assigned, error) {
@@ -294,8 +287,8 @@ func (c *Cache) askAssign(ctx context.Context, items []catalog.Assignment) ([]as
 	return answers, nil
 }
 
-// Learn takes what a partition said of objects that it does not own. The objects
-// may be on their way still.
+// Learn caches the redirects that a partition returned for objects that it does not own. The objects may still be
+// in transit.
 func (c *Cache) Learn(redirects []command.Redirect) {
 	c.redirects.Add(int64(len(redirects)))
 	for _, r := range redirects {
@@ -305,9 +298,9 @@ func (c *Cache) Learn(redirects []command.Redirect) {
 	}
 }
 
-// takeUpdates takes what the oracle's stream said. An object of a static table
-// that was moved is an exception that is worth knowing; of others only what is in
-// the cache already is kept up to date.
+// applyUpdates applies location updates from the oracle's stream. A moved object of a static table is added to the
+// cache, because it is an exception to hash placement. For other tables, only locations that are already cached are
+// updated.
 func (c *Cache) takeUpdates(updates []Update) {
 	c.updates.Add(int64(len(updates)))
 	snap := c.Catalog()
@@ -317,11 +310,11 @@ func (c *Cache) takeUpdates(updates []Update) {
 		case u.Gone:
 			c.locations.forget(u.ID, u.Location.Version)
 		case u.Kept:
-			// Who deletes the object has to know that there is an entry to be released.
+			// A node that deletes the object must know that there is a directory entry to release.
 			c.locations.learn(u.ID, u.Location, false, anySource)
 		case t != nil && t.Placement.Static && snap.Home(t, u.ID).Partition == u.Location.Partition:
-			// Home again: a location with a version is right too, and older redirects
-			// cannot undo it.
+			// The object is back at its home. Keeping a versioned location is still correct, and prevents older
+			// redirects from overriding it.
 			c.locations.learn(u.ID, u.Location, false, nobody)
 		default:
 			who := nobody
@@ -333,7 +326,7 @@ func (c *Cache) takeUpdates(updates []Update) {
 	}
 }
 
-// CacheStats counts what the cache did.
+// CacheStats returns the cache's counters.
 func (c *Cache) CacheStats() catalog.CacheStats {
 	stats := catalog.CacheStats{Misses: c.misses.Load(), Redirects: c.redirects.Load(), Updates: c.updates.Load()}
 	c.locations.stats(&stats)
@@ -341,12 +334,12 @@ func (c *Cache) CacheStats() catalog.CacheStats {
 	return stats
 }
 
-// Moves returns the moves that the oracle remembers, oldest first.
+// Moves returns the in-flight and recently finished moves, oldest first.
 func (c *Cache) Moves(ctx context.Context) ([]catalog.Move, error) { return c.client.Moves(ctx) }
 
-// History returns the places that an object has had, oldest first: the newest, and at most
-// 16 before it. There are none where the directory has no entry; of an entry of before
-// places were kept there is one, without a time. Linearizable.
+// History returns the placement history of an object, oldest first: the current placement and up to 16 earlier
+// ones. The result is empty if the directory has no entry. An entry without a recorded history yields one placement
+// with no timestamp. The read is linearizable.
 func (c *Cache) History(ctx context.Context, id object.ID) ([]catalog.Placed, error) {
 	b, err := c.client.call(ctx, methodHistory, []byte(c.directoryID(id)))
 	if err != nil {
@@ -355,8 +348,8 @@ func (c *Cache) History(ctx context.Context, id object.ID) ([]catalog.Placed, er
 	return decodePast(b)
 }
 
-// Places returns the newest place of each entry of the directory: those of objects, or of groups. It is
-// zero where there is no such entry. Linearizable. At most some thousands.
+// Places returns the current placement for each directory id, which identifies an object or a placement group. The
+// placement is zero if the directory has no such entry. The read is linearizable. Pass at most a few thousand ids.
 func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Placed, error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -372,7 +365,7 @@ func (c *Cache) Places(ctx context.Context, entries []object.ID) ([]catalog.Plac
 	return places, err
 }
 
-// subscribe keeps a stream of updates open.
+// subscribe keeps the update stream open, reconnecting with backoff, until the cache is closed.
 func (c *Cache) subscribe() {
 	delay := subscribeRetry
 	for c.ctx.Err() == nil {
@@ -387,7 +380,7 @@ func (c *Cache) subscribe() {
 			return
 		}
 		if !errors.Is(err, errNotLeader) && c.client.Leader() != "" && time.Since(began) > c.cfg.Silence {
-			c.cfg.Logger.Debug("the stream of the oracle's updates has broken", "error", err)
+			c.cfg.Logger.Debug("lost connection to oracle update stream", "error", err)
 		}
 		if time.Since(began) > subscribeRetryMost {
 			delay = subscribeRetry

@@ -13,31 +13,30 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Catalog returns the newest snapshot of the catalog that the node has. It never
-// blocks and is never nil.
+// Catalog returns the node's latest catalog snapshot. It never blocks and never returns nil.
 func (c *Cache) Catalog() *catalog.Snapshot { return c.snapshot.Load() }
 
-// Changed returns a channel that is closed when the next snapshot comes: for who
-// waits until a change of a table is public.
+// Changed returns a channel that is closed when the next catalog snapshot arrives. Callers use it to wait until a
+// table change is published.
 func (c *Cache) Changed() <-chan struct{} { return c.newer.wait() }
 
-// Refresh returns when Catalog is at least as new as the oracle's catalog was when
-// Refresh was called.
+// Refresh blocks until Catalog is at least as new as the oracle's catalog was at the time of the call.
 func (c *Cache) Refresh(ctx context.Context) error {
 	_, err := c.refreshed.do(ctx, make([]struct{}, 1))
 	return err
 }
 
-// catalogAge is how long a node goes by a catalog when it does not hear of the oracle.
+// maxCatalogStaleness is how long a node trusts its catalog without contact with the oracle.
 const catalogAge = 5 * time.Second
 
 var processStart = time.Now()
 
-// steadyNow is the time in Unix nanoseconds by the monotonic clock, which nobody sets and which is quicker to read.
+// monotonicNow returns the time in Unix nanoseconds, derived from the monotonic clock. That clock cannot be set and
+// is faster to read than the wall clock.
 func steadyNow() int64 { return processStart.UnixNano() + int64(time.Since(processStart)) }
 
-// Current returns when Catalog is no older than some seconds: at once, as long as the oracle is
-// heard of.
+// Current ensures that Catalog is at most a few seconds stale. It returns immediately if the node has had recent
+// contact with the oracle.
 func (c *Cache) Current(ctx context.Context) error {
 	if time.Duration(steadyNow()-c.heard.Load()) < catalogAge {
 		return nil
@@ -45,12 +44,13 @@ func (c *Cache) Current(ctx context.Context) error {
 	return c.Refresh(ctx)
 }
 
-// RefreshPlaces is Refresh for a transaction that is being committed and needs to know where objects
-// live: it does not wait for others that change the catalog.
+// RefreshPlaces is like Refresh, but does not wait for committing transactions that change the catalog. It is for a
+// transaction that is itself committing and needs to locate objects.
 func (c *Cache) RefreshPlaces(ctx context.Context) error { return c.fetchCatalog(ctx, true) }
 
-// AwaitInstalled returns when all partitions have the descriptors of Catalog: those of a transaction are public before that.
-// It asks once for each version of the catalog, and gives up after a second: the partition that is missing may not be needed.
+// AwaitInstalled waits until all partitions have the table descriptors in Catalog. A transaction's descriptors are
+// published before the partitions receive them. AwaitInstalled calls the oracle once per catalog version. It times
+// out after a second, because the caller may not need the lagging partition.
 func (c *Cache) AwaitInstalled(ctx context.Context) {
 	version := c.Catalog().Version
 	if c.installed.Load() >= version {
@@ -60,7 +60,7 @@ func (c *Cache) AwaitInstalled(ctx context.Context) {
 	defer cancel()
 	_, _ = c.client.call(bounded, methodInstalled, nil)
 	if ctx.Err() == nil {
-		c.installed.Store(version) // an older one over a newer one costs a call
+		c.installed.Store(version) // overwriting a newer version only costs an extra call
 	}
 }
 
@@ -73,7 +73,8 @@ func (c *Cache) askCatalog(ctx context.Context, items []struct{}) ([]struct{}, e
 	return items, err
 }
 
-// fetchCatalog takes what is newer of the oracle's catalog. doubtful is for who does not wait for transactions that change it.
+// fetchCatalog fetches and applies the oracle's catalog changes. If doubtful is set, it does not wait for
+// committing transactions that change the catalog.
 func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 	for {
 		req := binary.AppendUvarint(nil, c.Catalog().Version)
@@ -87,15 +88,15 @@ func (c *Cache) fetchCatalog(ctx context.Context, doubtful bool) error {
 		if bytes.Equal(b, askAgain) {
 			continue
 		}
-		if err := c.takeCatalog(b); !errors.Is(err, errGap) { // else the stream has brought a part of it meanwhile
+		if err := c.takeCatalog(b); !errors.Is(err, errGap) { // on a gap, the stream delivered part of the delta first: retry
 			return err
 		}
 	}
 }
 
-// takeCatalog makes a newer snapshot of a delta. One that is not newer, or that
-// does not begin where this node is, is ignored: a full one comes with the next
-// subscription.
+// applyCatalogDelta applies an encoded delta to the node's catalog snapshot. It ignores a delta that is not newer.
+// It returns errCatalogGap if the delta is based on a different version; the next subscription then delivers the
+// full catalog.
 func (c *Cache) takeCatalog(b []byte) error {
 	d, err := decodeDelta(b)
 	if err != nil {
@@ -119,8 +120,8 @@ func (c *Cache) takeCatalog(b []byte) error {
 	return nil
 }
 
-// CreateTable makes a table and returns its descriptor when all partitions have
-// it. created is false where it existed and spec excuses that.
+// CreateTable creates a table and returns its descriptor once all partitions have it. created is false if the table
+// already existed and spec has IfNotExists set.
 func (c *Cache) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
 	reply, err := c.change(ctx, &schemaRequest{Create: &spec})
 	if err != nil {
@@ -141,46 +142,46 @@ func (c *Cache) AlterTable(ctx context.Context, change catalog.Change) (*catalog
 	if t := c.Catalog().Tables[reply.Table]; t != nil {
 		return t, nil
 	}
-	return change.Table, nil // dropped meanwhile: the change had its moment
+	return change.Table, nil // the change succeeded, but the table was dropped since
 }
 
-// Drop removes tables, schemas and definitions, all or none.
+// Drop atomically removes tables, schemas and definitions.
 func (c *Cache) Drop(ctx context.Context, drop catalog.Drop) error {
 	_, err := c.change(ctx, &schemaRequest{Drop: &drop})
 	return err
 }
 
-// TruncateTables empties tables, all or none.
+// TruncateTables atomically empties tables.
 func (c *Cache) TruncateTables(ctx context.Context, truncate catalog.Truncate) error {
 	_, err := c.change(ctx, &schemaRequest{Truncate: &truncate})
 	return err
 }
 
-// ChangePolicy makes, replaces or drops a policy that is a program.
+// ChangePolicy creates, replaces or drops a placement policy that is implemented by a plugin.
 func (c *Cache) ChangePolicy(ctx context.Context, change catalog.PolicyChange) error {
 	_, err := c.change(ctx, &schemaRequest{Policy: &change})
 	return err
 }
 
-// ChangeRoles makes, replaces and removes roles, all or none.
+// ChangeRoles atomically creates, replaces and drops roles.
 func (c *Cache) ChangeRoles(ctx context.Context, change catalog.RoleChange) error {
 	_, err := c.change(ctx, &schemaRequest{Roles: &change})
 	return err
 }
 
-// ChangeSchema makes a schema, or replaces its description.
+// ChangeSchema creates a schema or replaces its descriptor.
 func (c *Cache) ChangeSchema(ctx context.Context, change catalog.SchemaChange) error {
 	_, err := c.change(ctx, &schemaRequest{Schema: &change})
 	return err
 }
 
-// ChangeDefinitions makes and replaces definitions, all or none.
+// ChangeDefinitions atomically creates and replaces definitions, such as sequences and types.
 func (c *Cache) ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error {
 	_, err := c.change(ctx, &schemaRequest{Definitions: &change})
 	return err
 }
 
-// ChangeEntries replaces entries, all or none.
+// ChangeEntries atomically replaces catalog entries (owners, privileges and comments).
 func (c *Cache) ChangeEntries(ctx context.Context, change catalog.EntryChange) error {
 	_, err := c.change(ctx, &schemaRequest{Entries: &change})
 	return err
@@ -192,8 +193,8 @@ func (c *Cache) ChangePartition(ctx context.Context, change catalog.PartitionCha
 	return err
 }
 
-// change has a schema change made, and this node's catalog show it; also a change
-// that failed has left its traces there.
+// changeCatalog submits a schema change and refreshes this node's catalog. It also refreshes after a rejected
+// change, which may have left new table versions in the catalog.
 func (c *Cache) change(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
 	reply, err := c.client.schema(ctx, m)
 	if err != nil {
@@ -208,17 +209,18 @@ func (c *Cache) change(ctx context.Context, m *schemaRequest) (*schemaReply, err
 	return reply, c.awaitLeases(ctx, reply.Voided)
 }
 
-// Move has objects moved and returns when all are that can be. A policy does not wait for large groups.
+// Move moves objects and returns when every object that can be moved has arrived. A request from a placement policy
+// does not wait for large placement groups.
 func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {
 	if c.Catalog().Partition(request.To) == nil {
 		return nil, errNoPartition(request.To)
 	}
 	if len(request.IDs) > maxRequestObjects {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a request moves at most %d objects, not %d", maxRequestObjects, len(request.IDs))
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects in one request (%d requested)", maxRequestObjects, len(request.IDs))
 	}
 	for what, n := range map[string]int{"reasons": len(request.Reasons), "sizes": len(request.Bytes)} {
 		if n != 0 && n != len(request.IDs) {
-			return nil, pgerror.New(pgerror.InternalError, "a request moves %d objects with %d %s", len(request.IDs), n, what)
+			return nil, pgerror.New(pgerror.InternalError, "move request has %d objects but %d %s", len(request.IDs), n, what)
 		}
 	}
 	results, err := c.client.move(ctx, request)
@@ -229,7 +231,8 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 	return results, err
 }
 
-// cancelMoves has groups stay whose move nobody waits for any more. Where the oracle cannot be told, they arrive.
+// cancelMoves cancels the moves of placement groups after the caller has stopped waiting. If the oracle is
+// unreachable, the moves run to completion.
 func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	snap := c.Catalog()
 	groups := slices.DeleteFunc(slices.Clone(request.IDs), func(id object.ID) bool { return snap.Groups[id.Table()] == nil })
@@ -239,15 +242,16 @@ func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelFor)
 	defer cancel()
 	if _, err := c.client.call(ctx, methodCancelMoves, appendMoveRequest(nil, &catalog.MoveRequest{To: request.To, IDs: groups})); err != nil {
-		c.cfg.Logger.Warn("groups whose move was cancelled arrive", "groups", len(groups), "error", err)
+		c.cfg.Logger.Warn("could not cancel placement group moves; they will complete", "groups", len(groups), "error", err)
 	}
 }
 
-// cancelFor bounds how long a cancelled MOVE takes to tell the oracle.
+// cancelMoveTimeout limits how long a cancelled MOVE tries to notify the oracle.
 const cancelFor = 2 * time.Second
 
-// learnMoved has the cache know where objects are that it has had moved: the client's next statement may come before
-// the oracle's stream says it. Of many at once only those are asked for that fit into one call.
+// learnMoved updates the cache for objects that this node has just moved, because the client's next statement may
+// run before the update stream delivers the new locations. It asks the oracle only if the stale ids fit into one
+// call.
 func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, results []catalog.MoveResult) {
 	snap := c.Catalog()
 	var behind []object.ID
@@ -266,6 +270,6 @@ func (c *Cache) learnMoved(ctx context.Context, request *catalog.MoveRequest, re
 		}
 	}
 	if len(behind) > 0 && len(behind) <= gatherItems {
-		_, _ = c.confirmed.do(ctx, behind) // without it the next one is redirected
+		_, _ = c.confirmed.do(ctx, behind) // a failure only costs the next statement a redirect
 	}
 }

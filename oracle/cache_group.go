@@ -5,11 +5,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// An object that lives in a group is where the group is. The cache knows the group alone: whoever
-// asks it about an object's id is answered about that of the group (catalog.Table.DirectoryID).
+// An object in a placement group is located wherever the group is. The cache stores only the group's location, and
+// maps each object id to the group's id (catalog.Table.DirectoryID).
 
-// directoryID is the id of the directory's entry that says where an object lives. Tables that a transaction of this
-// node has made are not in the catalog yet.
+// directoryID returns the id of the directory entry that locates an object. It also handles tables that a
+// transaction on this node has created and that are not in the catalog yet.
 func (c *Cache) directoryID(id object.ID) object.ID {
 	snap := c.Catalog()
 	if groups := c.drafts.groups.Load(); groups != nil && snap.Tables[id.Table()] == nil {
@@ -20,11 +20,11 @@ func (c *Cache) directoryID(id object.ID) object.ID {
 	return snap.DirectoryID(id)
 }
 
-// grouped reports whether there are groups.
+// hasPlacementGroups reports whether any table uses placement groups.
 func (c *Cache) grouped() bool { return c.Catalog().Groups != nil || c.drafts.groups.Load() != nil }
 
-// entriesOf lists the entries of the directory that say where objects live, each once; of[i] is that of
-// the ith object. of is nil where the ids are the entries' own.
+// directoryIDs returns the distinct directory ids for the given object ids. entries[of[i]] locates ids[i]. If no
+// table uses placement groups, it returns ids unchanged and of is nil.
 func (c *Cache) entriesOf(ids []object.ID) (entries []object.ID, of []int) {
 	if !c.grouped() {
 		return ids, nil
@@ -43,7 +43,7 @@ func (c *Cache) entriesOf(ids []object.ID) (entries []object.ID, of []int) {
 	return entries, of
 }
 
-// forEach gives each object the answer for its entry.
+// expandResults turns one result per directory id into one result per object, using the index from directoryIDs.
 func forEach[T any](answers []T, of []int, err error) ([]T, error) {
 	if err != nil || of == nil {
 		return answers, err
@@ -55,8 +55,8 @@ func forEach[T any](answers []T, of []int, err error) ([]T, error) {
 	return all, nil
 }
 
-// Entries makes assignments of the directory's entries from those of objects: one for each group.
-// The first one counts.
+// Entries converts assignments of objects into assignments of directory entries, one per placement group. The first
+// assignment of each group wins.
 func (c *Cache) Entries(assignments []catalog.Assignment) []catalog.Assignment {
 	entries, _ := c.assignmentsOf(assignments)
 	return entries

@@ -7,11 +7,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// releaseAfter is how long released ids gather before they are sent.
+// releaseBatchDelay is how long released ids accumulate before they are sent.
 const releaseAfter = 5 * time.Millisecond
 
-// releaseQueue sends released ids to the oracle. What does not fit, and what
-// cannot be sent, is dropped: the oracle sweeps it some day.
+// releaseQueue sends the ids of deleted objects to the oracle in batches. It drops ids if the queue is full or the
+// call fails; the oracle's sweeper eventually removes their directory entries.
 type releaseQueue struct {
 	cache *Cache
 	wake  chan struct{}
@@ -25,8 +25,8 @@ func (q *releaseQueue) init(c *Cache) {
 	q.wake = make(chan struct{}, 1)
 }
 
-// Release says that objects were deleted, so that the directory may give up their
-// entries. It does not block; what does not fit in the queue is dropped.
+// Release reports that objects were deleted, so that the oracle can remove their directory entries. It does not
+// block, and drops ids that do not fit into the queue.
 func (c *Cache) Release(ids []object.ID) {
 	ids, _ = c.entriesOf(ids)
 	q := &c.releases
@@ -60,7 +60,7 @@ func (q *releaseQueue) run() {
 	}
 }
 
-// send sends a part of the queue; it reports whether there may be more.
+// send sends one batch of queued ids and reports whether more may remain.
 func (q *releaseQueue) send() bool {
 	q.mu.Lock()
 	n := min(len(q.ids), gatherItems)
@@ -71,7 +71,7 @@ func (q *releaseQueue) send() bool {
 		return false
 	}
 	if _, err := q.cache.client.call(q.cache.ctx, methodRelease, appendIDs(nil, part)); err != nil {
-		q.cache.cfg.Logger.Debug("released ids were dropped", "count", n, "error", err)
+		q.cache.cfg.Logger.Debug("could not send released ids to the oracle", "count", n, "error", err)
 		return q.cache.ctx.Err() == nil
 	}
 	return true

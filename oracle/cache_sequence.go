@@ -13,37 +13,37 @@ import (
 )
 
 const (
-	firstBlock = 32   // values of the first block that a node takes
-	mostBlock  = 4096 // values that a node takes in advance
-	// fewValues: of a sequence with no more than so many values a node takes none in advance.
+	firstBlock = 32   // values in the first block that a node reserves
+	mostBlock  = 4096 // maximum number of values that a node prefetches
+	// smallSequenceValues is the size up to which a sequence's values are not prefetched.
 	fewValues = 1 << 16
-	// maxSequences bounds the sequences that a node keeps blocks of.
+	// maxSequences limits the number of sequences for which a node caches blocks.
 	maxSequences = 4096
-	// sequenceLease is how long a node gives out values of a block before it asks whether the
-	// sequence has been set meanwhile. Who sets or restarts one that other nodes have blocks of waits as long.
+	// sequenceLease is how long a node serves values from a block before it checks whether the sequence was reset.
+	// A node that sets or restarts a sequence waits this long if other nodes hold blocks of it.
 	sequenceLease = time.Second
 )
 
-// sequences holds the blocks of sequence values that this node has taken.
+// sequenceCache holds the blocks of sequence values that this node has reserved.
 type sequences struct {
-	holder uint64 // tells this cache from others
+	holder uint64 // identifies this cache to the oracle
 
 	mu     sync.Mutex
 	blocks map[object.OID]*block // guarded by mu
 }
 
-// newHolder returns a number that no other cache has.
+// newHolderID returns a random id that distinguishes this cache from all others.
 func newHolder() uint64 { return 1 + rand.Uint64N(manyHolders-1) }
 
-// block is what is left of the values of one sequence. Its lock is held while the
-// next block is asked for, so that callers share one call.
+// sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
+// so that concurrent callers share one call.
 type block struct {
 	lock chan struct{} // holds one token while unlocked
 	catalog.Block
-	of    catalog.Sequence // the definition that the values are by
+	of    catalog.Sequence // the sequence definition that produced the values
 	size  int64
 	epoch uint64
-	until time.Time // of the lease
+	until time.Time // when the block must be revalidated with the oracle
 }
 
 func (s *sequences) block(id object.OID) *block {
@@ -52,7 +52,7 @@ func (s *sequences) block(id object.OID) *block {
 	b := s.blocks[id]
 	if b == nil {
 		if s.blocks == nil || len(s.blocks) >= maxSequences {
-			s.blocks = make(map[object.OID]*block) // what was left of them are gaps
+			s.blocks = make(map[object.OID]*block) // the unused values become gaps
 		}
 		b = &block{lock: make(chan struct{}, 1), size: firstBlock}
 		b.lock <- struct{}{}
@@ -61,8 +61,8 @@ func (s *sequences) block(id object.OID) *block {
 	return b
 }
 
-// withBlock calls fn with the definition of a sequence as the node knows it, and its locked block. Where
-// the oracle knows another definition the node has that shown, and fn is called again.
+// withBlock calls fn with the node's definition of a sequence and with the sequence's locked block. If fn reports
+// that the definition is stale, withBlock refreshes the catalog and calls fn again.
 func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.Definition, *block) (stale bool, err error)) error {
 	b := c.sequences.block(id)
 	select {
@@ -84,18 +84,17 @@ func (c *Cache) withBlock(ctx context.Context, id object.OID, fn func(*catalog.D
 			return err
 		}
 		if d := c.Catalog().Definitions[id]; d == nil || d.Sequence == nil {
-			return pgerror.New(pgerror.UndefinedTable, "the sequence does not exist any more")
+			return pgerror.New(pgerror.UndefinedTable, "sequence no longer exists")
 		}
 	}
 	return errDefinitionChanged()
 }
 
-// AllocateSequence reserves values of a sequence that nobody else gets, at most count. Values that
-// are not used are gaps. The node takes blocks of values in advance, larger ones the more it needs. 2200H:
-// there are no more.
+// AllocateSequence reserves up to count values of a sequence exclusively for the caller. Unused values become gaps.
+// The node prefetches blocks of values, which grow with demand. The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (values catalog.Block, err error) {
 	if count <= 0 || count > maxSequenceBlock {
-		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement takes 1 to %d values of a sequence, not %d", maxSequenceBlock, count)
+		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", maxSequenceBlock, count)
 	}
 	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (stale bool, err error) {
 		if stale, err = c.fill(ctx, d, b, int64(count)); err != nil || stale {
@@ -107,12 +106,12 @@ func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) 
 	return values, err
 }
 
-// fill sees to it that a block has values, n of them if there are so many.
+// fillBlock ensures that b has a valid lease and holds n values, or as many as the sequence has left.
 func (c *Cache) fill(ctx context.Context, d *catalog.Definition, b *block, n int64) (stale bool, err error) {
 	if b.N >= n && time.Now().Before(b.until) {
 		return false, nil
 	}
-	size := int64(0) // ask whether the block still stands
+	size := int64(0) // 0 only checks that the block is still valid
 	if b.N < n {
 		if size = n; d.Sequence.Values() > fewValues {
 			size = max(b.size, n)
@@ -131,7 +130,7 @@ func (c *Cache) fill(ctx context.Context, d *catalog.Definition, b *block, n int
 		return c.fill(ctx, d, b, n)
 	}
 	if more := (catalog.Block{First: answer.first, N: answer.n, Step: d.Sequence.Increment}); !b.Extend(more) {
-		b.Block = more // others have taken values between: the rest is a gap
+		b.Block = more // not contiguous: the rest of the old block becomes a gap
 	}
 	if b.N == 0 {
 		return false, d.Exhausted()
@@ -142,7 +141,8 @@ func (c *Cache) fill(ctx context.Context, d *catalog.Definition, b *block, n int
 	return false, nil
 }
 
-// askSequence takes a block of values from the oracle, and hears where the sequence stands; none where count is 0.
+// fetchSequenceBlock reserves count values at the oracle and returns them with the sequence's current position. If
+// count is 0, it only reads the position.
 func (c *Cache) askSequence(ctx context.Context, d *catalog.Definition, count int64) (taken, error) {
 	req := binary.AppendUvarint(nil, uint64(d.OID))
 	req = binary.AppendUvarint(req, uint64(d.Sequence.State))
@@ -154,7 +154,7 @@ func (c *Cache) askSequence(ctx context.Context, d *catalog.Definition, count in
 	return decodeTaken(answer)
 }
 
-// SequencePosition tells where a sequence stands. What other nodes have reserved counts as given out.
+// SequencePosition returns the current position of a sequence. Values reserved by other nodes count as used.
 func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.Position, err error) {
 	err = c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (bool, error) {
 		answer, err := c.askSequence(ctx, d, 0)
@@ -166,8 +166,8 @@ func (c *Cache) SequencePosition(ctx context.Context, id object.OID) (p catalog.
 	return p, err
 }
 
-// RestartSequence sets where a sequence stands. When it returns, no node gives out a value
-// that it had taken before.
+// RestartSequence sets the position of a sequence. After it returns, no node serves a value that was reserved
+// earlier.
 func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.Position) error {
 	return c.withBlock(ctx, id, func(d *catalog.Definition, b *block) (bool, error) {
 		b.Block = catalog.Block{}
@@ -182,13 +182,14 @@ func (c *Cache) RestartSequence(ctx context.Context, id object.OID, to catalog.P
 	})
 }
 
-// awaitLeases waits until no other node gives out values of blocks that a change has made void. holder is who has taken these.
+// awaitLeases waits until other nodes' leases on invalidated sequence blocks have expired. holder identifies the
+// cache that reserved the blocks.
 func (c *Cache) awaitLeases(ctx context.Context, holder uint64) error {
 	if holder == 0 || holder == c.sequences.holder {
 		return nil
 	}
 	select {
-	case <-time.After(sequenceLease + sequenceLease/10): // clocks may run differently
+	case <-time.After(sequenceLease + sequenceLease/10): // 10% margin for clock drift
 		return nil
 	case <-ctx.Done():
 		return unknownOutcome(ctx.Err(), true, "schema change")

@@ -10,22 +10,22 @@ import (
 
 const (
 	cacheShards = 64
-	// entryOverhead is what an entry costs beside its id, in bytes.
+	// entryOverhead is the size of a cache entry in bytes, excluding its id.
 	entryOverhead = 112
 )
 
-// locations is a bounded map of object id to location, monotone by version. What
-// was not used for longest goes first, about (the clock algorithm).
+// locationCache is a bounded map from object id to location. The version of a cached location never decreases.
+// Eviction approximates LRU with the clock algorithm.
 type locations struct {
 	seed   maphash.Seed
 	shards [cacheShards]shard
 }
 
-// shard is a part of the map. Its fields are guarded by mu.
+// cacheShard is one shard of a locationCache. mu guards its fields.
 type shard struct {
 	mu sync.Mutex
-	// index finds slots by hash, with open addressing: the slot's number plus 1, 0 where there
-	// is none. Of the pointers that a map would have the garbage collector would follow all.
+	// index is an open-addressing hash table of slot numbers plus 1, with 0 for an empty position. It avoids the
+	// pointers that the garbage collector would have to scan in a Go map.
 	index []uint32
 	slots []cached
 	free  []int32
@@ -34,12 +34,12 @@ type shard struct {
 	most  int64
 
 	hits, evictions int64
-	_               [48]byte // keeps two shards out of one cache line
+	_               [48]byte // padding against false sharing between shards
 }
 
 type cached struct {
-	id       object.ID // empty: the slot is free
-	hash     uint32    // of id
+	id       object.ID // empty if the slot is free
+	hash     uint32    // hash of id
 	location object.Location
 	arriving bool
 	used     bool
@@ -54,16 +54,16 @@ func newLocations(bytes int64) *locations {
 	return l
 }
 
-// leastIndex is the least size of an index, a power of two as all are.
+// minIndexSize is the initial size of a shard's index. The size is always a power of two.
 const leastIndex = 8
 
-// shard returns the shard that an id belongs to, and its hash there.
+// shard returns the shard for an id and the id's hash within that shard.
 func (l *locations) shard(id object.ID) (*shard, uint32) {
 	h := maphash.String(l.seed, string(id))
 	return &l.shards[h%cacheShards], uint32(h >> 32)
 }
 
-// find returns the place in the index of an id's slot, or that where it belongs.
+// find returns the index position of id, or the position at which to insert it if it is not found.
 func (s *shard) find(id object.ID, hash uint32) (at uint32, found bool) {
 	mask := uint32(len(s.index) - 1)
 	for at = hash & mask; ; at = (at + 1) & mask {
@@ -77,12 +77,11 @@ func (s *shard) find(id object.ID, hash uint32) (at uint32, found bool) {
 	}
 }
 
-// entries counts what the shard holds.
 func (s *shard) entries() int { return len(s.slots) - len(s.free) }
 
 func costOf(id object.ID) int64 { return int64(len(id)) + entryOverhead }
 
-// lookup returns what is known of an id. It does not allocate.
+// lookup returns the cached location of an id. It does not allocate.
 func (l *locations) lookup(id object.ID) (catalog.Located, bool) {
 	s, hash := l.shard(id)
 	s.mu.Lock()
@@ -99,17 +98,17 @@ func (l *locations) lookup(id object.ID) (catalog.Located, bool) {
 	return found, true
 }
 
-// learnFrom says which ids that are not in the cache come in.
+// admissionMode controls whether learn inserts an id that is not cached yet.
 type learnFrom uint8
 
 const (
 	anySource learnFrom = iota
-	withRoom            // those for which nothing has to go
+	withRoom            // insert only if no entry has to be evicted
 	nobody
 )
 
-// learn notes a location. An older version than is known changes nothing; of the
-// same version it is believed that the object has arrived.
+// learn caches a location. It ignores versions older than the cached one. For the same version, a report that the
+// object has arrived overrides one that it is in transit.
 func (l *locations) learn(id object.ID, location object.Location, arriving bool, who learnFrom) {
 	s, hash := l.shard(id)
 	s.mu.Lock()
@@ -129,7 +128,7 @@ func (l *locations) learn(id object.ID, location object.Location, arriving bool,
 	s.insert(cached{id: id, hash: hash, location: location, arriving: arriving})
 }
 
-// insert adds an entry that is not there.
+// insert adds an entry whose id is not in the shard, evicting others as needed.
 func (s *shard) insert(e cached) {
 	for s.bytes+costOf(e.id) > s.most {
 		s.evict()
@@ -159,8 +158,7 @@ func (s *shard) grow() {
 	}
 }
 
-// evict drops an entry that was not used since the hand came by last. There is one
-// entry at least.
+// evict removes an entry that has not been used since the clock hand last passed it. The shard must not be empty.
 func (s *shard) evict() {
 	for {
 		s.hand = (s.hand + 1) % len(s.slots)
@@ -177,8 +175,7 @@ func (s *shard) evict() {
 	}
 }
 
-// remove drops the entry at a place of the index. What follows there moves up, so that no
-// search ends too early.
+// remove deletes the entry at an index position. It shifts later entries back so that no probe sequence ends early.
 func (s *shard) remove(at uint32) {
 	slot := s.index[at] - 1
 	e := &s.slots[slot]
@@ -187,7 +184,7 @@ func (s *shard) remove(at uint32) {
 	s.free = append(s.free, int32(slot))
 	mask := uint32(len(s.index) - 1)
 	for next := (at + 1) & mask; s.index[next] != 0; next = (next + 1) & mask {
-		// An entry may move to the gap if that is not before where its search begins.
+		// An entry may move into the gap unless the gap precedes the start of its probe sequence.
 		begins := s.slots[s.index[next]-1].hash & mask
 		if (next-begins)&mask >= (next-at)&mask {
 			s.index[at] = s.index[next]
@@ -197,8 +194,8 @@ func (s *shard) remove(at uint32) {
 	s.index[at] = 0
 }
 
-// forget drops what is known of an id, if it is older than a state of the oracle
-// in which the id had no entry.
+// forget removes the cached location of an id unless its version is newer than clock. clock identifies an oracle
+// state in which the id had no directory entry.
 func (l *locations) forget(id object.ID, clock object.LocationVersion) {
 	s, hash := l.shard(id)
 	s.mu.Lock()

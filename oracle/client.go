@@ -20,39 +20,39 @@ import (
 )
 
 const (
-	// attemptFor bounds one attempt of a call: a node that does not answer for so
-	// long is taken for dead, and another one is asked.
+	// attemptTimeout limits one attempt of a call. A node that does not reply in time is presumed dead, and the
+	// client tries another one.
 	attemptFor    = 1500 * time.Millisecond
 	callRetry     = 5 * time.Millisecond
 	callRetryMost = 200 * time.Millisecond
 )
 
-// ClientConfig configures a node's way to the oracle.
+// ClientConfig configures a Client.
 type ClientConfig struct {
 	Transport Transport
 	// Replicas are the nodes that hold a replica of the oracle.
 	Replicas []object.NodeID
-	// Local is this node's service; nil where it holds no replica.
+	// Local is this node's Service, or nil if the node holds no replica of the oracle.
 	Local *Service
-	// Patience is how long the oracle may be without a leader that answers before calls
-	// fail, with 57P03 where they had no effect. Default: 10 s.
+	// LeaderTimeout is how long a call retries while the oracle has no reachable leader. The call then fails, with
+	// 57P03 if it had no effect. Default: 10 s.
 	Patience time.Duration
-	Logger   *slog.Logger // nil: discarded
+	Logger   *slog.Logger // nil discards log output
 }
 
-// Client calls the oracle's leader, wherever it is. Its calls are idempotent, so it tries
-// again until their ctx ends, or the oracle has had no leader for ClientConfig.Patience.
+// Client sends requests to the oracle's current leader. Its calls are idempotent, so it retries until the context
+// ends or the oracle has had no leader for ClientConfig.LeaderTimeout.
 type Client struct {
 	cfg    ClientConfig
 	logger *slog.Logger
-	leader atomic.Pointer[object.NodeID] // as far as is known
-	next   atomic.Uint32                 // whom to ask where no leader is known
+	leader atomic.Pointer[object.NodeID] // last known leader; nil if unknown
+	next   atomic.Uint32                 // replica to try next if the leader is unknown
 }
 
-// NewClient makes a client. It does nothing by itself.
+// NewClient creates a client. The client runs no background work.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.Transport == nil || len(cfg.Replicas) == 0 {
-		return nil, errors.New("oracle: a client needs a transport and the names of the oracle's replicas")
+		return nil, errors.New("oracle: client requires a transport and the names of the oracle's replicas")
 	}
 	if cfg.Patience == 0 {
 		cfg.Patience = 10 * time.Second
@@ -67,8 +67,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return c, nil
 }
 
-// Leader returns the node that led the oracle when it last answered; empty where
-// none is known.
+// Leader returns the last known leader of the oracle, or an empty id if the leader is unknown.
 func (c *Client) Leader() object.NodeID {
 	if p := c.leader.Load(); p != nil {
 		return *p
@@ -76,7 +75,7 @@ func (c *Client) Leader() object.NodeID {
 	return ""
 }
 
-// follow notes who leads; empty: it is not known.
+// setLeader records the oracle's leader. An empty id means that the leader is unknown.
 func (c *Client) follow(leader object.NodeID) {
 	if leader == "" || !slices.Contains(c.cfg.Replicas, leader) {
 		c.leader.Store(nil)
@@ -85,7 +84,7 @@ func (c *Client) follow(leader object.NodeID) {
 	c.leader.Store(&leader)
 }
 
-// target returns whom to ask.
+// target returns the node to call: the known leader, or else the next replica in round-robin order.
 func (c *Client) target() object.NodeID {
 	if p := c.leader.Load(); p != nil {
 		return *p
@@ -93,16 +92,18 @@ func (c *Client) target() object.NodeID {
 	return c.cfg.Replicas[int(c.next.Add(1)-1)%len(c.cfg.Replicas)]
 }
 
-// errMaybe says of a call without an answer that it may have had an effect.
-var errMaybe = errors.New("the oracle may have done what it was asked for")
+// errAmbiguousResult marks a call that received no reply but may have taken effect.
+var errMaybe = errors.New("the oracle may have executed the request")
 
-// Call calls a method that another component serves where the oracle's leader is, as call does.
+// Call invokes a method that another component serves on the node of the oracle's leader. It finds the leader and
+// retries like the client's other methods.
 func (c *Client) Call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	return c.call(ctx, method, req)
 }
 
-// call sends a request to the leader until it is answered. Errors are those of the handler,
-// of ctx, and 57P03, with errMaybe where that is so.
+// call sends a request to the leader and retries until it receives a reply. It returns the handler's error, the
+// context's error, or 57P03 after LeaderTimeout. The 57P03 error also wraps errAmbiguousResult if an attempt may
+// have taken effect.
 func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, error) {
 	delay := callRetry
 	redirected, maybe := false, false
@@ -124,7 +125,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 		switch {
 		case errors.As(err, &notLeader):
 			c.follow(notLeader.Leader)
-			// A redirect is followed at once, but not in circles.
+			// Follow a redirect immediately, but back off after two in a row to avoid a redirect loop.
 			if redirected = !redirected && notLeader.Leader != "" && notLeader.Leader != node; redirected {
 				continue
 			}
@@ -153,7 +154,7 @@ func (c *Client) call(ctx context.Context, method uint16, req []byte) ([]byte, e
 	}
 }
 
-// patience is how long one attempt of a call may take: some answers are held back.
+// attemptTimeoutFor returns the timeout for one attempt of a method. Methods that long-poll get more time.
 func patience(method uint16) time.Duration {
 	switch method {
 	case methodAssign, methodMove, methodSchema, methodInitialise, methodCatalog:
@@ -162,19 +163,19 @@ func patience(method uint16) time.Duration {
 	return attemptFor
 }
 
-// forget drops the belief that a node leads.
+// forgetLeader clears the known leader if it is node.
 func (c *Client) forget(node object.NodeID) {
 	if p := c.leader.Load(); p != nil && *p == node {
 		c.leader.CompareAndSwap(p, nil)
 	}
 }
 
-// subscribe opens a stream of updates to whoever is thought to lead.
+// subscribe opens an update stream to the presumed leader.
 func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 	node := c.target()
 	if c.cfg.Local != nil && node == c.cfg.Transport.Node() {
 		near, far := net.Pipe()
-		go c.cfg.Local.serveUpdates(context.Background(), node, far) // until near is closed
+		go c.cfg.Local.serveUpdates(context.Background(), node, far) // runs until near is closed
 		return near, nil
 	}
 	conn, err := c.cfg.Transport.DialStream(ctx, node, streamUpdates)
@@ -184,8 +185,8 @@ func (c *Client) subscribe(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// Initialise tells a new cluster which partitions it has, and returns when these
-// know their slots. A cluster that has been told keeps what it was told first.
+// Initialise registers the partitions of a new cluster and returns once they know their slots. A cluster that is
+// already initialised keeps its partitions.
 func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition) error {
 	req, err := json.Marshal(initialise{Partitions: partitions})
 	if err != nil {
@@ -194,7 +195,7 @@ func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition)
 	for {
 		answer, err := c.call(ctx, methodInitialise, req)
 		if err != nil {
-			return fmt.Errorf("initialise the cluster: %w", err)
+			return fmt.Errorf("could not initialise the cluster: %w", err)
 		}
 		if len(answer) == 1 && answer[0] == 1 {
 			return nil
@@ -202,7 +203,7 @@ func (c *Client) Initialise(ctx context.Context, partitions []catalog.Partition)
 	}
 }
 
-// Moves returns the moves that the oracle remembers, oldest first.
+// Moves returns the in-flight and recently finished moves, oldest first.
 func (c *Client) Moves(ctx context.Context) ([]catalog.Move, error) {
 	answer, err := c.call(ctx, methodMoves, nil)
 	if err != nil {
@@ -215,7 +216,7 @@ func (c *Client) Moves(ctx context.Context) ([]catalog.Move, error) {
 	return moves, nil
 }
 
-// schema asks for a schema change until it is done.
+// schema submits a schema change and polls until it is complete.
 func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, error) {
 	_, _ = rand.Read(m.Request[:])
 	req, err := json.Marshal(m)
@@ -244,17 +245,17 @@ func (c *Client) schema(ctx context.Context, m *schemaRequest) (*schemaReply, er
 	}
 }
 
-// unknownOutcome makes 40003 of an error that says nothing about the outcome. logged says that
-// the oracle had begun with it: then that it is not available says nothing.
+// unknownOutcome converts an error that leaves the outcome of an operation unknown into 40003. logged means that
+// the oracle has already started the operation, in which case 57P03 also leaves the outcome unknown.
 func unknownOutcome(err error, logged bool, what string) error {
 	if e := pgerror.As(err); e != nil && (e.Code != pgerror.CannotConnectNow || !logged && !errors.Is(err, errMaybe)) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", pgerror.New(pgerror.StatementCompletionUnknown, "whether the %s took effect is unknown", what).
+	return fmt.Errorf("%w: %w", pgerror.New(pgerror.StatementCompletionUnknown, "could not determine whether the %s took effect", what).
 		WithDetail("%v", err), err)
 }
 
-// move asks for moves until all are finished. What is not when ctx ends is
+// move requests moves and polls until all have finished. Moves that are still pending when ctx ends have the result
 // MoveUnknown.
 func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error) {
 	results := make([]catalog.MoveResult, len(request.IDs))
@@ -262,7 +263,7 @@ func (c *Client) move(ctx context.Context, request catalog.MoveRequest) ([]catal
 	for i := range left {
 		left[i] = i
 	}
-	moved := make(map[int]bool) // seen under way, so that "already there" is by this request
+	moved := make(map[int]bool) // seen in flight, so AlreadyThere means that this request moved it
 	for logged := false; len(left) > 0; logged = true {
 		ask := request.Part(left)
 		answer, err := c.call(ctx, methodMove, appendMoveRequest(nil, &ask))

@@ -10,11 +10,11 @@ import (
 // errMalformed is returned by decoders of log entries and messages.
 var errMalformed = errors.New("oracle: malformed encoding")
 
-// maxItems bounds the items of one log command or message.
+// maxItems limits the number of items in one log command or message.
 const maxItems = 1 << 16
 
-// The encodings are sequences of uvarints and of strings with their length in
-// front. They are on disk and on the wire: append only.
+// The encodings consist of uvarints and length-prefixed strings. They are stored on disk and sent over the network,
+// so they may only be extended at the end.
 
 func appendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(s)))
@@ -41,8 +41,7 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-// decoder takes an encoding apart. After the first mistake everything that it
-// returns is zero, and err is set.
+// decoder reads the binary encodings. After the first error, err is set and all reads return zero values.
 type decoder struct {
 	b   []byte
 	err error
@@ -73,7 +72,7 @@ func (d *decoder) varint() int64 {
 	return v
 }
 
-// uint32 reads a number that fits 32 bits.
+// uint32 reads a uvarint that must fit into 32 bits.
 func (d *decoder) uint32() uint32 {
 	v := d.uvarint()
 	if v > 1<<32-1 {
@@ -83,7 +82,7 @@ func (d *decoder) uint32() uint32 {
 	return uint32(v)
 }
 
-// uint16 reads two bytes.
+// uint16 reads a two-byte big-endian integer.
 func (d *decoder) uint16() uint16 { return uint16(d.byte())<<8 | uint16(d.byte()) }
 
 func (d *decoder) byte() byte {
@@ -98,7 +97,7 @@ func (d *decoder) byte() byte {
 
 func (d *decoder) bool() bool { return d.byte() != 0 }
 
-// bytes returns a part of the encoding itself.
+// bytes reads a length-prefixed string. The result aliases the input buffer.
 func (d *decoder) bytes() []byte {
 	n := d.uvarint()
 	if n > uint64(len(d.b)) {
@@ -135,7 +134,7 @@ func (d *decoder) ids() []object.ID {
 	return ids
 }
 
-// end returns the first mistake, or one if something is left over.
+// end returns the first decoding error, or errMalformed if unread bytes remain.
 func (d *decoder) end() error {
 	if d.err == nil && len(d.b) != 0 {
 		d.fail()

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Kinds of commands in the oracle's log. Append only.
+// Kinds of commands in the oracle's log. The values are stored on disk, so add new ones only at the end.
 const (
 	kindInitialise byte = iota + 1
 	kindAssign
@@ -48,8 +48,8 @@ const (
 	kindUnfence
 )
 
-// RequestID makes a schema change harmless to send again: the oracle remembers
-// the outcome of the last ones. It is random.
+// RequestID is a random id that makes a schema change safe to retry. The oracle remembers the outcomes of recent
+// requests by this id.
 type RequestID [16]byte
 
 // MarshalText writes the id as hexadecimal digits.
@@ -64,106 +64,112 @@ func (r *RequestID) UnmarshalText(b []byte) error {
 	return err
 }
 
-// logCommand is a command of the oracle's log.
+// logCommand is a command in the oracle's Raft log.
 type logCommand interface {
 	append(dst []byte) []byte
 }
 
-// initialise tells a new cluster what it consists of.
+// initialiseCluster is the log command that registers the partitions of a new cluster.
 type initialise struct {
 	Partitions []catalog.Partition `json:"partitions"`
 }
 
-// assign gives ids without a location one. Partition 0 creates nothing.
+// assignLocations is the log command that assigns locations to ids that have none. An item with partition 0 never
+// creates a directory entry.
 type assign struct {
 	items []catalog.Assignment
-	at    int64 // Unix microseconds, for the history of the ids; 0: they have none
+	at    int64 // Unix microseconds for the placement history; 0 if not recorded
 }
 
-// assigned is the answer for one id of an assign.
+// assignResult is the result of assignLocations for one id.
 type assigned struct {
 	location object.Location
-	// busy says that the id cannot be assigned now: it is being moved or released,
-	// or its table is fenced. The location, if any, is the one that stands.
+	// busy means that the id cannot be assigned now, because it is being moved or released or its table is fenced.
+	// location is then the id's current location, if it has one.
 	busy bool
-	// barred says that the partition must not get it.
+	// disallowed means that the placement rules do not allow the id in the requested partition.
 	barred bool
 }
 
-// beginMoves intends to move ids to a partition.
+// beginMoves is the log command that records the intent to move ids to a partition.
 type beginMoves struct {
 	to  object.PartitionID
 	ids []object.ID
-	at  int64 // Unix microseconds, for people
-	// whole: all of them or, where one is busy or there is no room, none. Without it
-	// (logs of before) each for itself.
+	at  int64 // Unix microseconds, for display
+	// allOrNothing starts no move if any id is busy or the batch limit is reached. If it is false, as in older
+	// logs, each id is handled independently.
 	whole bool
-	// each bounds the ids of one batch; 0: maxBatchObjects. What follows is of whole only.
+	// batchSize limits the ids per batch; 0 means maxBatchObjects. This field and the fields below apply only if
+	// allOrNothing is set.
 	each    int
 	pin     catalog.PinMode
 	origin  catalog.Origin
-	reasons []string // of each of ids; nil: that of origin
-	// unpaid is the number of ids at the end that may not begin a move, because the
-	// budgets of their tables have no room for it.
+	reasons []string // one per id; if nil, origin's reason applies
+	// overBudget is the number of ids at the end of ids that must not start a move, because their tables' move
+	// budgets are exhausted.
 	unpaid int
 }
 
-// cancelMoves has groups that have left for a partition in part go back where they come from. What moves in
-// one step arrives.
+// cancelMoves is the log command that cancels the moves of partly copied placement groups, which then stay at their
+// source. A move that takes only one step still completes.
 type cancelMoves struct {
 	to  object.PartitionID
 	ids []object.ID
 }
 
-// intent is the answer for one id of a beginMoves.
+// beginMoveResult is the result of beginMoves for one id.
 type intent struct {
-	// move is the batch that the id moves in, or, with busy, the batch that has to
-	// end first (0: there is no room for another, or others of the request are busy).
+	// move identifies the batch that moves the id. If busy is set, it identifies the batch that must finish first.
+	// It is then 0 if the batch limit is reached or other ids of the request are busy.
 	move object.LocationVersion
 	busy bool
-	// result is set where there is nothing to move.
+	// result is set if the id will not be moved.
 	result catalog.MoveResult
-	// begun says that the id was not moving before; made that it was given an entry.
+	// begun means that this command started the id's move. entryCreated means that it created a directory entry to
+	// pin the id.
 	begun, made bool
 }
 
-// beginReleases intends to drop the entries of ids that have no object.
+// beginReleases is the log command that records the intent to remove the directory entries of ids that have no
+// object.
 type beginReleases struct {
 	ids []object.ID
 }
 
-// finish ends a move or release: what departed has arrived.
+// finish is the log command that ends a move or release batch after the departed objects have arrived. Fault tests
+// refer to this type by name (see package crashpoint).
 type finish struct {
 	move   object.LocationVersion
-	fates  []fate // for each id of the batch
-	reason string // why some stay
-	at     int64  // Unix microseconds, for people
+	fates  []fate // one per id of the batch
+	reason string // why some objects were not moved
+	at     int64  // Unix microseconds, for display
 }
 
-// fate is what became of one id of a batch. On disk: append only.
+// moveOutcome is the outcome for one id of a batch. The values are stored on disk, so add new ones only at the end.
 type fate byte
 
 const (
-	stays     fate = iota // it was not there to be moved, or is there and cannot be released
-	gone                  // it has left its source
-	deferred              // there was no room for it: who wants it moved asks again
-	follows               // there was no room for it: the entry that says so begins another batch
-	copying               // as follows; it is being copied, and the next batch only copies
-	switched              // it has left its source, which has a copy to discard
-	cancelled             // it stays, and copies are discarded; in memory only
-	locked                // it stays, because a transaction has locked it
+	stays     fate = iota // move: the object was not found; release: the object exists
+	gone                  // the object has left its source
+	deferred              // did not fit into the step; the requester must retry
+	follows               // did not fit into the step; continues in a follow-up batch
+	copying               // the group is being copied; the follow-up batch only copies
+	switched              // the group has left its source, which must discard its copy
+	cancelled             // the group stays and its copy is discarded; never stored
+	locked                // the object stays because a transaction has locked it
 )
 
-// settled forgets moves whose source has been told that they are finished.
+// settled is the log command that removes finished move batches after their source partition has cleaned up. Fault
+// tests refer to this type by name (see package crashpoint).
 type settled struct {
 	moves []object.LocationVersion
 }
 
-// allocate takes a block of a sequence.
+// allocateSequence is the log command that reserves a block of sequence values.
 type allocate struct {
 	sequence, state object.OID
 	count           uint64
-	holder          uint64 // the cache that takes it
+	holder          uint64 // id of the cache that reserves the block
 }
 
 type restartSequence struct {
@@ -231,8 +237,9 @@ type prepareDraft struct {
 	Preparation preparation `json:"preparation"`
 }
 
-// concludeDraft ends a draft. Lost says that its node is gone, and nobody knows which tables it
-// has made; otherwise Made are those that partitions may know.
+// finalizeCatalogTxn is the log command that commits or aborts a catalog transaction. Orphaned means that the
+// transaction's node is gone, so the tables that it created are unknown. Otherwise CreatedTables lists the new
+// tables that partitions may have seen.
 type concludeDraft struct {
 	Draft  object.TransactionID `json:"draft"`
 	Commit bool                 `json:"commit,omitempty"`
@@ -240,38 +247,40 @@ type concludeDraft struct {
 	Made   []object.TableID     `json:"made,omitempty"`
 }
 
-// advance takes a schema change from one phase to the next.
+// advance is the log command that moves a schema change job to its next phase. Fault tests refer to this type by
+// name (see package crashpoint).
 type advance struct {
 	Job  uint64         `json:"job"`
 	From phase          `json:"from"`
-	Err  *pgerror.Error `json:"err,omitempty"` // a verification failed: go back
+	Err  *pgerror.Error `json:"err,omitempty"` // set if verification failed, to roll the job back
 }
 
-// adopt gives existing objects of a table that was static entries.
+// backfillDirectory is the log command that creates directory entries for the existing objects of a table that
+// stops being static.
 type adopt struct {
 	job       uint64
 	partition object.PartitionID
 	ids       []object.ID
 }
 
-// clean removes entries of dropped tables, at most limit, and looks at some of a job's tables: those
-// from a place on.
+// purgeDirectory is the log command that deletes the directory entries of a job's dropped tables. It deletes at
+// most limit pages, starting with the table at index from.
 type clean struct {
 	job    uint64
 	limit  int
 	from   int
-	tables int // how many; 0: all
+	tables int // number of tables to examine; 0 means all
 }
 
-// raiseFloor raises the floor as far as it can be.
+// raiseFloor is the log command that raises the version floor as far as possible.
 type raiseFloor struct{}
 
-// unfence has tables be used again that are fenced for nobody.
+// unfenceTables is the log command that unfences tables that no job or catalog transaction holds.
 type unfence struct{}
 
 func appendJSON(dst []byte, kind byte, v any) []byte {
 	text, err := json.Marshal(v)
-	if err != nil { // the types above hold nothing that JSON cannot say
+	if err != nil { // the command types above can always be marshalled
 		panic(fmt.Sprintf("oracle: encode log command: %v", err))
 	}
 	return append(append(dst, kind), text...)
@@ -308,7 +317,8 @@ func (c *assign) append(dst []byte) []byte {
 
 func hasOrigin(a catalog.Assignment) bool { return a.Origin != catalog.Origin{} || a.Was != "" }
 
-// appendOrigins encodes the origins of assignments, and behind them the ids that the objects have had, if any has. It ends a message.
+// appendOrigins encodes the origins of assignments, followed by the objects' previous ids if any object has one. It
+// must be the last part of a message.
 func appendOrigins(dst []byte, items []catalog.Assignment) []byte {
 	var t texts
 	for i := range items {
@@ -426,7 +436,7 @@ func (c *raiseFloor) append(dst []byte) []byte { return append(dst, kindRaiseFlo
 
 func (c *unfence) append(dst []byte) []byte { return append(dst, kindUnfence) }
 
-// decodeCommand is the inverse of append.
+// decodeCommand is the inverse of logCommand.append.
 func decodeCommand(b []byte) (logCommand, error) {
 	if len(b) == 0 {
 		return nil, errMalformed

@@ -7,34 +7,34 @@ import (
 	"strconv"
 )
 
-// What is ready to run waits for a processor where this process, or others of the machine, keep them busy: so do clients' statements.
-// Measured with three nodes on two cores: 2 of 100 goroutines wait for longer than lateAfter while there are no clients, and 15 while eight
-// of them send one statement after another.
+// Scheduler latency indicates CPU load. If this process or others keep the CPUs busy, runnable goroutines have to
+// wait, and so do client statements. Measured with three nodes on two cores, 2% of goroutines wait longer than
+// lateThreshold without clients, and 15% do with eight clients sending statements back to back.
 const (
-	lateAfter = 0.0005 // seconds
-	lateMost  = 0.1    // the share from which on the processors count as busy
+	lateAfter = 0.0005 // scheduler latency in seconds
+	lateMost  = 0.1    // fraction of late goroutines at which the CPUs count as busy
 )
 
-// Where other processes keep the processors busy, it is mostly threads that wait, which the runtime does not tell. So the
-// share of their time in which they work counts, too: clients that would go faster keep it near nine tenths.
+// If other processes keep the CPUs busy, it is mostly OS threads that wait, which the Go runtime does not report.
+// System-wide CPU utilization is therefore a second signal. CPU-bound clients keep it near 90%.
 const (
-	usedLeast = 0.65 // up to which they have room
-	usedMost  = 0.8  // from which on they count as busy
+	usedLeast = 0.65 // up to this utilization the CPUs have spare capacity
+	usedMost  = 0.8  // from this utilization on the CPUs count as busy
 )
 
-// crowd tells how busy the processors are.
+// cpuLoadMonitor estimates how busy the machine's CPUs are.
 type crowd struct {
 	sample     [1]metrics.Sample
-	late, used recentShare // of goroutines, and of the processors' time
+	late, used recentShare // fraction of late goroutines; CPU utilization
 }
 
-// recentShare is the share that one counter has of another's growth. What is older counts less and less.
+// decayingRatio is the exponentially weighted ratio between the increments of two counters.
 type recentShare struct {
 	lastPart, lastAll uint64
 	part, all         float64
 }
 
-// take returns the share, now that the counters have come so far.
+// update takes the current values of both counters and returns the new ratio.
 func (s *recentShare) take(part, all uint64) float64 {
 	const kept = 0.8
 	s.part = kept*s.part + float64(part-min(part, s.lastPart))
@@ -45,18 +45,18 @@ func (s *recentShare) take(part, all uint64) float64 {
 	return s.part / s.all
 }
 
-// look returns how busy they have been lately, from 0 to 1.
+// measure returns the recent CPU load, from 0 (idle) to 1 (busy).
 func (c *crowd) look() float64 {
 	c.sample[0].Name = "/sched/latencies:seconds"
 	metrics.Read(c.sample[:])
 	if c.sample[0].Value.Kind() != metrics.KindFloat64Histogram {
-		return 1 // nobody knows
+		return 1 // metric unavailable: assume busy
 	}
-	stat, _ := os.ReadFile("/proc/stat") // of Linux alone
+	stat, _ := os.ReadFile("/proc/stat") // Linux only
 	return max(c.take(c.sample[0].Value.Float64Histogram()), c.takeTimes(stat))
 }
 
-// take compares a histogram of all waits with that of the last look.
+// schedulerLoad derives a load from 0 to 1 from the change in the scheduler latency histogram since the last call.
 func (c *crowd) take(h *metrics.Float64Histogram) float64 {
 	all, late := uint64(0), uint64(0)
 	for i, n := range h.Counts {
@@ -68,9 +68,10 @@ func (c *crowd) take(h *metrics.Float64Histogram) float64 {
 	return min(1, c.late.take(late, all)/lateMost)
 }
 
-// takeTimes compares the times of all processors, the first line of /proc/stat (proc(5)), with those of the last look.
+// systemLoad derives a load from 0 to 1 from the change in total CPU times since the last call. The times are the
+// first line of /proc/stat; see proc(5).
 func (c *crowd) takeTimes(stat []byte) float64 {
-	const idle, guest = 4, 9 // fields; the time of guests is in that of users, too
+	const idle, guest = 4, 9 // field indexes; guest time is already included in user time
 	line, _, _ := bytes.Cut(stat, []byte("\n"))
 	var used, all uint64
 	for i, field := range bytes.Fields(line) {
@@ -82,7 +83,7 @@ func (c *crowd) takeTimes(stat []byte) float64 {
 			used += ticks
 		}
 	}
-	if c.used.lastAll == 0 { // all since the machine's start
+	if c.used.lastAll == 0 { // first sample: ignore the time accumulated since boot
 		c.used.lastPart, c.used.lastAll = used, all
 	}
 	return min(1, max(0, c.used.take(used, all)-usedLeast)/(usedMost-usedLeast))

@@ -9,38 +9,37 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// Partitions is what the oracle needs of the partitions. Its methods find the
-// leader and retry until ctx ends; a command is executed at most once for each
-// call.
+// Partitions is the oracle's interface to the partitions. Its methods find the partition's leader and retry until
+// ctx ends. Each call executes its command at most once.
 type Partitions interface {
-	// Execute sends a command to a partition. The answer to a *command.Depart is a
-	// *command.Departed, to all others a *command.Result or nil.
+	// Execute sends a command to a partition. It returns a *command.Departed for a *command.Depart, and a
+	// *command.Result or nil for all other commands.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
-	// Transfer has groups leave a partition and arrive in another in one step, where these can do that. The answer is that to the Depart,
-	// without rows. It is nil where they cannot, now or at all: Depart and Arrive are to be sent then, also if it has been done.
+	// Transfer moves placement groups from one partition to another in a single step, if the partitions support it.
+	// It returns the result of the Depart, without rows. A nil result means that a single step is not possible, at
+	// least for now. The caller must then send Depart and Arrive, even if the transfer has already happened.
 	Transfer(ctx context.Context, from object.PartitionID, depart *command.Depart) (*command.Departed, error)
-	// Read begins a read, Next continues it.
+	// Read starts a read, and Next fetches its next chunk.
 	Read(ctx context.Context, p object.PartitionID, read *command.Read) (*command.Chunk, error)
 	Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.Chunk, error)
 	// CloseCursor ends a read early. It does not wait.
 	CloseCursor(p object.PartitionID, cursor command.Cursor)
 }
 
-// Group is what the oracle needs of its replication group.
+// RaftGroup is the oracle's interface to its Raft group.
 type Group interface {
-	// Propose replicates a command and returns what Machine.Apply returned for it.
-	// *cluster.NotLeader: it had no effect; cluster.ErrInterrupted: unknown.
+	// Propose replicates a command and returns its result from Machine.Apply. A *cluster.NotLeader error means that
+	// the command had no effect. cluster.ErrInterrupted means that the outcome is unknown.
 	Propose(ctx context.Context, cmd []byte) (any, error)
-	// Read runs fn on the leader's applied state. What fn saw is linearizable if
-	// Read returns nil.
+	// Read runs fn on the leader's applied state. The reads made by fn are linearizable if Read returns nil.
 	Read(ctx context.Context, fn func() error) error
-	// Roles gives the present role and then every change; a slow receiver misses
-	// what was overtaken, never the last.
+	// Roles delivers the current role and then every change. A slow receiver may miss intermediate roles, but never
+	// the latest.
 	Roles() (roles <-chan replication.Role, stop func())
 	Role() replication.Role
 }
 
-// Transport is what the oracle needs of the cluster transport.
+// Transport is the oracle's interface to the cluster transport.
 type Transport interface {
 	Node() object.NodeID
 	Handle(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))

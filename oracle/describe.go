@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Describe says what a command is, for logs.
+// Describe returns a short description of an encoded command for log messages.
 func (m *Machine) Describe(b []byte) string {
 	c, err := decodeCommand(b)
 	if err != nil {
-		return "malformed command of the oracle"
+		return "malformed oracle command"
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%T", c), "*oracle.") + " of the oracle"
+	return strings.TrimPrefix(fmt.Sprintf("%T", c), "*oracle.") + " command of the oracle"
 }

@@ -1,108 +1,125 @@
-// Package oracle knows which partition holds which object, and what tables there
-// are. It locates; whether an object exists is for its partition to say.
+// Package oracle stores the catalog and tracks which partition holds each object. It only locates objects: the
+// partition decides whether an object exists.
 //
-// The oracle is a replicated state machine (Machine, object.OracleMachine) of the catalog
-// (tables, partitions, slots, sequences) and the directory (object id ->
-// location). Around it:
+// The oracle is a replicated state machine (Machine, object.OracleMachine). Its state is the catalog (tables,
+// partitions, slots, sequences) and the directory (object id -> location). Three components surround it:
 //
-//   - Service runs on each node that holds a replica. It answers other nodes
-//     (cluster methods 0x02..), streams updates to them, and, while its replica
-//     leads, drives what the log intends: moves, releases, schema changes, the
-//     floor below which partitions forget. Every step is idempotent, so the next
-//     leader goes on where the last one stopped.
-//   - Client finds the oracle's leader from any node, and retries.
-//   - Cache is what a node's executor uses: the catalog as an immutable snapshot,
-//     a bounded cache of locations that is monotone by version, batched
-//     assignments, releases, sequence blocks, histories of places, and the ways to
-//     schema changes and moves.
+//   - Service runs on each node that holds a replica. It serves requests from other nodes (cluster methods 0x02..)
+//     and streams updates to them. While its replica is the leader, it also executes the work recorded in the log:
+//     moves, releases, schema changes and raising the version floor. Every step is idempotent, so a new leader
+//     resumes where the previous one stopped.
+//   - Client finds the oracle's leader from any node and retries failed calls.
+//   - Cache is the interface for a node's executor. It provides an immutable catalog snapshot and a bounded cache
+//     of locations whose versions never decrease. It also handles batched assignments, releases, sequence blocks,
+//     placement histories, schema changes and moves.
+//
+// # Terms
+//
+//   - To assign an id is to give it its first location.
+//   - To release an id is to remove its directory entry because it has no object.
+//   - A static table places each object by hash. The resulting partition is the object's home.
+//   - A fenced table is closed to new statements while a schema change is in progress.
+//   - The version floor is a location version. Partitions may discard their records of objects that left before it,
+//     and they reject creates that carry an older version.
+//   - The sweeper is a background task that releases directory entries without an object.
 //
 // # Locations
 //
-// A location version is the index of the log entry that assigned it, or the next
-// free number where one entry assigns several (the log's clock): it only grows.
+// A location version comes from the oracle's logical clock and only increases. It is the index of the log entry
+// that assigned the location, or the next unused number if one log entry needs several versions.
 //
-// Objects of a static table have a directory entry only where they were moved or pinned;
-// the absence of an entry means the home (catalog.Snapshot.Home). Objects of any
-// other table are assigned before they are created: Cache.Assign, where the first
-// one wins and later ones get the location that stands.
+// An object of a static table has a directory entry only if it was moved or pinned. Without an entry it is at its
+// home (catalog.Snapshot.Home). An object of any other table is assigned with Cache.Assign before it is created.
+// The first assignment wins, and later ones return the existing location.
 //
-// On disk the entries of up to 16 neighbouring ids are one key (page). Where new ids come
-// nearly in order, each replica knows for certain that they have no entry, and does not look
-// for them (vacancies).
+// On disk, the entries of up to 16 adjacent ids share one key (directoryPage). If new ids arrive roughly in key
+// order, each replica knows that they have no entry and skips the lookup (emptyRanges).
 //
-// While an object moves, the location that stands is the old one: only after the
-// source has let it go does anybody hear of the new one, from the source's
-// redirect (Located.Arriving) or, after the arrival, from the oracle.
+// While an object is moving, the directory keeps its old location. Nodes learn the new location only after the
+// object has left the source: from the source's redirect (Located.Arriving) or, after the arrival, from the oracle.
 //
-// # Groups
+// # Placement groups
 //
-// Where a table puts its rows into groups (catalog.Group), the directory has one entry for a group and none for its rows:
-// one location, one pin, one history. Its key is the group's id (catalog.Table.DirectoryID). A Cache takes
-// ids of objects and answers for their groups, so who asks it need not know of them. Assignments, moves and releases in the log are
-// those of objects, with ids of groups. A primary key that does not begin with the group's columns is a unique index: its entries,
-// which are objects elsewhere, name a row by its group and its key, and never by its partition. So an id leads to its group by an entry, and from
-// there to the partition by the directory; a move of the group changes the directory alone. A group that has lost its last row keeps its entry until the sweep comes by.
+// If a table puts its rows into placement groups (catalog.Group), the directory has one entry per group and none
+// for the rows. A group therefore has one location, one pin and one history. The key of the entry is the group's id
+// (catalog.Table.DirectoryID). Cache maps object ids to group ids, so its callers need not know about groups. The
+// log uses the same assign, move and release commands for groups as for objects.
+//
+// A primary key that does not begin with the group's columns is a unique index. Its index entries are objects
+// stored elsewhere, and they identify a row by group and key, never by partition. A lookup follows the index entry
+// to the group and the directory to the partition, so moving a group leaves these index entries unchanged.
+//
+// A group that has lost its last row keeps its directory entry until the sweeper reaches it.
 //
 // # Moves
 //
-// The moves of one request (Cache.Move, up to 4096 ids) are intended by one entry of
-// the log, in batches of one source and about ServiceConfig.MoveBytes each: once it is
-// logged, this leader or another carries out all of it; before that, nothing was
-// moved. It is not logged while one of the ids is part of another move or of a release, or
-// its table is being changed, or 256 batches are under way: the request waits, as
-// long as its context allows, and then nothing has been moved. (A request that is begun
-// while there is room for one batch may exceed the 256 by its own.) What a departure
-// has no room for follows in a batch that is logged by the entry that finishes the
-// one before. Ids without an object are told as NotFound and keep nobody from moving.
-// Those that transactions have locked stay, and are told as Locked: their sender asks again. Requests of several calls are several.
+// One log entry records all moves of a request (Cache.Move, up to 4096 ids). It divides them into batches, each
+// with one source partition and about ServiceConfig.MoveBytes of data. Nothing moves before the log entry is
+// committed. Afterwards, the current leader or a successor completes all of the moves. Separate calls are separate
+// requests.
 //
-// A group that is too large for one step is copied by batch after batch, and lives at its source until one switches. Then its move has
-// ended; a last batch has the source discard the rows, and until then the group moves no further.
+// A request is not logged while one of its ids is part of another move or release, while its table is being
+// changed, or while 256 batches are in flight. It waits until its context ends, in which case nothing has moved. A
+// request that starts when there is capacity for one batch may exceed the limit of 256 with its own batches.
 //
-// Who does not wait any more for the move of a group (Cache.Move, but for policies) has it cancelled. Where the group is at its source
-// when the step ends that is under way, it stays, and the copy is discarded. So it is if the group is to be moved there, where it comes
-// from. Others who wait for the move are told MoveCancelled.
+// Objects that do not fit into one departure continue in a follow-up batch, which is created by the log entry that
+// finishes the previous batch. Ids without an object are reported as NotFound and do not block the others. Objects
+// locked by a transaction stay at the source and are reported as Locked; the caller retries them.
 //
-// A source is told that a batch has arrived beside the entry that finishes it, because
-// statements over key ranges wait for that; so that they find a moment without
-// any object on its way, departures rest for 20 ms after 200 ms.
+// A placement group that is too large for one step is copied by a series of batches. It stays live at its source
+// until a batch switches it over, which completes the move. A final batch discards the rows at the source, and the
+// group cannot move again until then.
 //
-// # Policies, pins and history
+// If the caller of Cache.Move stops waiting, the moves of placement groups are cancelled, unless a placement policy
+// requested them. A group that is still at its source when the current step ends stays there, and the copy is
+// discarded. A request to move the group back to its source has the same effect. Other callers waiting for the move
+// receive MoveCancelled.
 //
-// The catalog holds the policies that are programs (Cache.ChangePolicy) and the limits of
-// partitions (Cache.ChangePartition). The oracle runs no policy. What it holds when an entry
-// of its log is applied, whatever nodes believed: a table names a policy that exists; no id
-// is newly assigned (40001), and none moves (Barred), to a partition that is closed or lacks
-// a label that the table requires. Capacities are not its business, and an id that has a
-// location keeps it.
+// Range scans wait for objects in transit. The source is therefore notified of a batch's arrival concurrently with
+// the log entry that finishes the batch. Departures also pause for 20 ms after every 200 ms, so that scans find a
+// time when no object is in transit.
 //
-// A directory entry says how the object came where it is: when (by the clock of the leader
-// that proposed it), from where, who wanted it and why. At most 16 older places are kept
-// beside it; texts are cut at 200 bytes. All of it goes with the entry: when the object is
-// released, or comes home to where its static table has it without a pin.
+// # Placement policies, pins and history
 //
-// An object that gets another id (catalog.Assignment.Was) takes its history and its pin along, unless that id has an entry.
+// The catalog stores the placement policies that are plugins (Cache.ChangePolicy) and the limits of partitions
+// (Cache.ChangePartition). The oracle never runs a policy. It enforces two rules when it applies a log entry, even
+// if the requesting node had a stale catalog:
 //
-// A pin is a part of the entry. Whoever pins or unpins an object (catalog.PinMode) waits for
-// a move of it that is under way with another mode. A static object that is pinned at its
-// home has an entry there, which all nodes hear of, so that a delete releases it. One that is
-// pinned where nothing is known of it is looked for by a release, so that a pin of nothing
-// does not last.
+//   - A table's placement policy must exist.
+//   - No id is newly assigned (40001) or moved (Barred) to a partition that is closed or that lacks a label
+//     required by the table.
 //
-// Moves that a policy asks for by itself (Origin without User) are bounded by the table's
-// Budget: moves and bytes a second by a bucket in the leader's memory that holds what comes
-// in a second, the cool-down by the time of the last move in the entry. What there is no
-// room for is Deferred, and holds up nothing.
+// The oracle does not enforce capacities, and an id that already has a location keeps it.
 //
-// # Drafts
+// A directory entry records how the object reached its location: the time (by the clock of the proposing leader),
+// the source, the requester and the reason. Up to 16 earlier placements are stored under a separate key, and
+// strings are truncated to 200 bytes. The history is deleted with the entry, which happens when the object is
+// released or when an unpinned object of a static table returns to its home.
 //
-// A transaction changes the catalog in a Draft (Cache.Draft), which is published when it is
-// committed. DESIGN.md says how.
+// An object whose id changes (catalog.Assignment.Was) keeps its history and its pin, unless the new id already has
+// an entry.
 //
-// # A node
+// A pin is part of the directory entry. A request that pins or unpins an object (catalog.PinMode) waits for any
+// in-flight move of the object that has a different pin mode. An object of a static table that is pinned at its
+// home has an entry, which is sent to all nodes so that a delete releases it. Pinning an id that has no entry
+// starts a release, which removes the pin again if the object does not exist.
+//
+// Moves that a placement policy initiates (Origin without User) are limited by the table's Budget. A token bucket
+// in the leader's memory limits moves and bytes per second, with a burst of one second. The cooldown is measured
+// from the last move recorded in the directory entry. Moves that exceed the budget are reported as Deferred and do
+// not block anything.
+//
+// # Catalog transactions
+//
+// A transaction changes the catalog through a CatalogTxn (Cache.BeginCatalogTxn), whose changes are published when
+// the transaction commits. DESIGN.md describes the protocol.
+//
+// # Setting up a node
+//
+// The components are created in this order:
 //
 //	machine := oracle.NewMachine(logger)
-//	group, err := host.Start(replication.GroupConfig{ID: object.OracleGroup, ...}) // which takes machine for the oracle's
+//	group, err := host.Start(replication.GroupConfig{ID: object.OracleGroup, ...}) // configured with machine as the oracle
 //	replica, err := group.Machine(object.OracleMachine)
 //	service, err := oracle.NewService(oracle.ServiceConfig{Transport: t, ...}, machine, replica, partitions)
 //	client, err := oracle.NewClient(oracle.ClientConfig{Transport: t, Replicas: nodes, Local: service})
@@ -110,6 +127,6 @@
 //	...
 //	cache.Close(); service.Close()
 //
-// A node without a replica of the oracle has client and cache only. A new cluster
-// is told once what it consists of: Client.Initialise.
+// A node without a replica of the oracle needs only the client and the cache. Call Client.Initialise once to
+// register the partitions of a new cluster.
 package oracle

@@ -12,31 +12,32 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Draft is the catalog as a transaction has changed it. Nobody else sees the changes until they are
-// committed. It belongs to one goroutine, and ends with Commit, Rollback or Abandon.
+// CatalogTxn holds the uncommitted catalog changes of one transaction. Other transactions do not see the changes
+// until they are committed. A CatalogTxn is used by one goroutine and ends with Commit, Rollback or Abandon.
 //
-// Its changes are steps over the node's newest catalog, and are made anew when that has changed. The
-// rules are the oracle's own: a step is a command of its log that is applied to a state in memory.
-// DESIGN.md says how it is committed.
+// The changes are a list of steps on top of the node's latest catalog, and are replayed when that catalog changes.
+// Each step is an oracle log command applied to an in-memory state, so it follows the oracle's own rules. DESIGN.md
+// describes the commit protocol.
 type Draft struct {
 	c    *Cache
 	id   object.TransactionID
-	role object.RoleID // whose transaction it is
+	role object.RoleID // the role that runs the transaction
 
 	steps []step
-	// public is the catalog that the steps were made over, and snapshot the one with them.
+	// published is the committed catalog that the steps are based on. snapshot is that catalog with the steps
+	// applied.
 	public, snapshot *catalog.Snapshot
-	// failed is why the steps cannot be made any more: others have changed what they change.
+	// failed is set if the transaction can no longer commit, for example after a conflicting catalog change.
 	failed error
 
-	claimed atomic.Bool // the oracle knows of the draft
-	lost    atomic.Bool // it has given it up
+	claimed atomic.Bool // the oracle has recorded a claim for this transaction
+	lost    atomic.Bool // the oracle has aborted the transaction after a timeout
 	names   map[catalog.Name]bool
-	made    []object.TableID // all tables, groups, and tables of index entries in groups, that are, or were, in no other catalog
-	// own are the newest descriptors of tables that nobody else can use.
+	made    []object.TableID // ids of all new tables, placement groups and grouped index tables, even if dropped since
+	// ownTables has the latest descriptors of the tables that this transaction holds exclusively.
 	own map[object.TableID]*catalog.Table
-	// next and end are the numbers that the next step gives out. changes counts tables that steps
-	// have changed: as many versions are left for Undo.
+	// next and end delimit the claimed OIDs and versions that later steps may use. changes counts the table changes
+	// made by steps; that many versions are kept in reserve for Undo.
 	next, end numbers
 	changes   int
 	bytes     int64
@@ -45,12 +46,12 @@ type Draft struct {
 	decision  object.TableID
 }
 
-// Draft begins the schema changes of a transaction of a role. Nothing is sent by it.
+// BeginCatalogTxn starts a catalog transaction for the given transaction and role. It does not contact the oracle.
 func (c *Cache) Draft(id object.TransactionID, role object.RoleID) *Draft {
 	return &Draft{c: c, id: id, role: role, names: make(map[catalog.Name]bool), own: make(map[object.TableID]*catalog.Table)}
 }
 
-// Catalog returns the newest catalog of the node with the draft's changes.
+// Catalog returns the node's latest catalog with the transaction's changes applied.
 func (d *Draft) Catalog() *catalog.Snapshot {
 	if public := d.c.Catalog(); public != d.public {
 		d.rebase(public)
@@ -58,37 +59,38 @@ func (d *Draft) Catalog() *catalog.Snapshot {
 	return d.snapshot
 }
 
-// Own returns the newest descriptor of a table that the transaction has for itself; nil for any other.
+// Own returns the latest descriptor of a table that the transaction holds exclusively, and nil for any other table.
 func (d *Draft) Own(id object.TableID) *catalog.Table {
 	d.Catalog()
 	return d.own[id]
 }
 
-// Bytes is about what the changes take in memory.
+// Bytes returns the approximate memory used by the changes.
 func (d *Draft) Bytes() int64 { return d.bytes }
 
 const (
-	// maxDraftBytes bounds what the changes of a transaction take in memory.
+	// maxCatalogTxnBytes limits the memory used by one transaction's catalog changes.
 	maxDraftBytes = 64 << 20
-	// maxPublishedBytes bounds the descriptions of what a transaction has changed: they are published by one
-	// entry of the log, within some ten milliseconds.
+	// maxPublishedBytes limits the size of the descriptors that a transaction changes. A single log entry publishes
+	// them, and should take no more than tens of milliseconds to apply.
 	maxPublishedBytes = 1 << 20
 )
 
-// stepBytes is about what a step takes beside its command.
+// stepBytes is the approximate memory used by a step, excluding its command.
 const stepBytes = 4 << 10
 
-// Changed reports whether there is something to commit.
+// Changed reports whether the transaction has catalog changes to commit.
 func (d *Draft) Changed() bool { return len(d.steps) > 0 }
 
-// Failed is why the draft cannot be committed any more; nil where it can.
+// Failed returns the error that prevents the transaction from committing, or nil.
 func (d *Draft) Failed() error {
 	_, err := d.current()
 	return err
 }
 
-// current is Catalog, where the draft can still be committed. Who looks at the catalog again for that may find
-// another one, and what he has made of the first would take back what others have changed since.
+// current returns the result of Catalog together with any error that prevents a commit. Callers must keep using the
+// returned snapshot. A second call to Catalog may return a newer one, and mixing the two would undo concurrent
+// changes.
 func (d *Draft) current() (*catalog.Snapshot, error) {
 	now := d.Catalog()
 	if d.lost.Load() {
@@ -97,7 +99,7 @@ func (d *Draft) current() (*catalog.Snapshot, error) {
 	return now, d.failed
 }
 
-// rebase makes the steps over another catalog.
+// rebase replays the steps on top of a different published catalog.
 func (d *Draft) rebase(public *catalog.Snapshot) {
 	next := d.held(public)
 	for i := range d.steps {
@@ -110,7 +112,7 @@ func (d *Draft) rebase(public *catalog.Snapshot) {
 			break
 		}
 		for id := range d.own {
-			if t := next.Tables[id]; t != nil && made.Tables[id] == nil { // what was read of it is yet to be compared
+			if t := next.Tables[id]; t != nil && made.Tables[id] == nil { // keep a dropped table's descriptor to validate reads of it
 				d.own[id] = t
 			}
 		}
@@ -124,12 +126,14 @@ func (d *Draft) rebase(public *catalog.Snapshot) {
 }
 
 func errDraftOvertaken() error {
-	return pgerror.New(pgerror.SerializationFailure, "what the transaction has changed of the schema was changed by another one").
+	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent schema change").
 		WithDetail("The transaction did not take effect.")
 }
 
-// missesLabels reports whether something could be left with a label that is gone. Who renames one rewrites the tables and domains that he
-// knows of: so either others have not known of the draft's, or have made some that the draft has not known of.
+// conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists.
+// Renaming a label rewrites only the tables and domains that the renaming transaction can see. There is a conflict
+// if a concurrent rename missed this transaction's changes, or if this transaction's rename missed concurrent
+// changes.
 func (d *Draft) missesLabels(public, next *catalog.Snapshot) bool {
 	if public.Relabelled(d.public) {
 		return len(d.steps) > 0
@@ -156,7 +160,7 @@ func (d *Draft) fail(err error) {
 	}
 }
 
-// held returns the catalog in which tables that the transaction has for itself are not fenced.
+// unfenceHeldTables returns a view of the catalog in which the tables held by this transaction are not fenced.
 func (d *Draft) held(public *catalog.Snapshot) *catalog.Snapshot {
 	s := step{versions: make(map[object.TableID]object.SchemaVersion)}
 	for id, t := range public.Tables {
@@ -193,7 +197,7 @@ func (d *Draft) show(next *catalog.Snapshot) {
 			continue
 		}
 		if was != nil && was.Grouped() && was.Placement.Group != t.Placement.Group {
-			d.fail(pgerror.New(pgerror.SerializationFailure, "the groups of table \"%s\" were made, or dropped, by another transaction", t.Name).
+			d.fail(pgerror.New(pgerror.SerializationFailure, "placement groups of table \"%s\" were created or dropped by a concurrent transaction", t.Name).
 				WithDetail("The transaction did not take effect."))
 		}
 		d.c.drafts.grouped(t)
@@ -206,7 +210,8 @@ func (d *Draft) show(next *catalog.Snapshot) {
 	}
 }
 
-// change makes a schema change in the draft. It waits for tables and names that others have.
+// change applies a schema change within the transaction. It waits for tables and names that other transactions
+// hold.
 func (d *Draft) change(ctx context.Context, m *schemaRequest) (*request, error) {
 	c, err := m.command()
 	if err != nil {
@@ -218,11 +223,11 @@ func (d *Draft) change(ctx context.Context, m *schemaRequest) (*request, error) 
 			return nil, err
 		}
 		if d.bytes > maxDraftBytes {
-			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a transaction changes too much of the schema").
-				WithHint("Commit between the changes.")
+			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction").
+				WithHint("Split the changes into several transactions.")
 		}
 		s := step{command: c, from: d.next}
-		if s.from == (numbers{}) { // to see what it needs
+		if s.from == (numbers{}) { // dry run with placeholder ids, to learn what to claim
 			s.from = numbers{OID: 1 << 31, Clock: now.Version}
 		}
 		next, answer, to, err := s.apply(now)
@@ -257,19 +262,19 @@ func (d *Draft) change(ctx context.Context, m *schemaRequest) (*request, error) 
 	}
 }
 
-// What a claim asks for beyond what its step needs, for the next ones.
+// A claim requests this many extra OIDs and versions for later steps.
 const (
 	spareOIDs     = 8
 	spareVersions = 64
 )
 
-// add makes a step the draft's last one.
+// addStep appends a step to the transaction and makes next its catalog.
 func (d *Draft) add(s step, next *catalog.Snapshot, to numbers) {
 	d.steps, d.next = append(d.steps, s), to
 	d.changes += len(s.versions)
 	d.bytes += stepBytes + int64(len(s.command.append(nil)))
 	for id := range s.versions {
-		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // several times their encoding
+		d.bytes += int64(len(next.Tables[id].Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
 		if d.public.Tables[id] == nil && d.own[id] == nil {
 			d.made = append(d.made, id)
 			d.own[id] = next.Tables[id]
@@ -281,8 +286,8 @@ func (d *Draft) add(s step, next *catalog.Snapshot, to numbers) {
 	d.show(next)
 }
 
-// wants lists what a step changes, or names, that is not the draft's alone yet; changed are the
-// tables with their new versions.
+// requiredClaims returns the tables and names that a step uses and that the transaction has not claimed yet.
+// changed maps each table that the step changes to its new version.
 func (d *Draft) wants(now, next *catalog.Snapshot) (want claim, changed map[object.TableID]object.SchemaVersion) {
 	want.First = !d.claimed.Load()
 	changed = make(map[object.TableID]object.SchemaVersion)
@@ -327,7 +332,7 @@ func (d *Draft) wants(now, next *catalog.Snapshot) (want claim, changed map[obje
 	return want, changed
 }
 
-// claim has the oracle hold tables and names for the draft, and takes new numbers.
+// claim asks the oracle to reserve tables, names, OIDs and versions for the transaction.
 func (d *Draft) claim(ctx context.Context, want claim) error {
 	want.Draft, want.Role = d.id, d.role
 	d.c.drafts.enter(d)
@@ -347,7 +352,7 @@ func (d *Draft) claim(ctx context.Context, want claim) error {
 	return nil
 }
 
-// pause waits for what is in the way of a step.
+// waitForCatalogChange waits briefly for a change that blocks a step to finish, and then refreshes the catalog.
 func (d *Draft) pause(ctx context.Context) error {
 	select {
 	case <-d.c.Changed():
@@ -358,7 +363,7 @@ func (d *Draft) pause(ctx context.Context) error {
 	return d.c.Refresh(ctx)
 }
 
-// retarget has a change name the versions that tables have since they are held.
+// retarget updates the table versions in a request after a claim, because claiming a table gives it a new version.
 func (m *schemaRequest) retarget(held []catalog.TableRef, now *catalog.Snapshot) {
 	follow := func(ref catalog.TableRef) catalog.TableRef {
 		if t := now.Tables[ref.ID]; t != nil && slices.Contains(held, ref) {
@@ -383,19 +388,19 @@ func (m *schemaRequest) retarget(held []catalog.TableRef, now *catalog.Snapshot)
 	}
 }
 
-// Mark is how far the draft has come, for Undo.
+// Mark returns a savepoint for Undo.
 func (d *Draft) Mark() int { return len(d.steps) }
 
-// Undo takes back what was changed since a Mark, and returns the Mark that this is from now on.
-// What is held stays so. Partitions may know tables as they were; those that are left get a new
-// version, so that they hear of how they are.
+// Undo rolls back the changes made since mark, and returns the value that identifies the same savepoint from now
+// on. Claimed tables and names stay claimed. Partitions may have seen the rolled-back descriptors, so affected
+// tables that still exist get a new version to replace them.
 func (d *Draft) Undo(mark int) int {
 	undone := d.steps[mark:]
 	d.steps = slices.Clip(d.steps[:mark])
 	if len(undone) == 0 {
 		return mark
 	}
-	versions := make(map[object.TableID]object.SchemaVersion) // 0: a new one
+	versions := make(map[object.TableID]object.SchemaVersion) // 0 means that the table needs a new version
 	for _, s := range undone {
 		for id, version := range s.versions {
 			if now, known := versions[id]; s.command != nil {

@@ -6,9 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 )
 
-// The changes that a draft knows are those of Cache, with the same errors.
+// The methods in this file mirror the schema change methods of Cache and return the same errors.
 
-// CreateTable makes a table that is the transaction's own until it is committed.
+// CreateTable creates a table that is private to the transaction until it commits.
 func (d *Draft) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error) {
 	r, err := d.change(ctx, &schemaRequest{Create: &spec})
 	if err != nil {
@@ -17,8 +17,8 @@ func (d *Draft) CreateTable(ctx context.Context, spec catalog.TableSpec) (t *cat
 	return d.snapshot.Tables[r.Table], r.Created, nil
 }
 
-// AlterTable replaces a table's descriptor. Whether its objects are as the change wants them is for
-// the caller to see.
+// AlterTable replaces a table's descriptor. The caller must verify that the existing rows satisfy the new
+// descriptor.
 func (d *Draft) AlterTable(ctx context.Context, change catalog.Change) (*catalog.Table, error) {
 	r, err := d.change(ctx, &schemaRequest{Alter: &change})
 	if err != nil {
@@ -27,37 +27,37 @@ func (d *Draft) AlterTable(ctx context.Context, change catalog.Change) (*catalog
 	return d.snapshot.Tables[r.Table], nil
 }
 
-// Drop removes tables, schemas and definitions, all or none.
+// Drop atomically removes tables, schemas and definitions.
 func (d *Draft) Drop(ctx context.Context, drop catalog.Drop) error {
 	_, err := d.change(ctx, &schemaRequest{Drop: &drop})
 	return err
 }
 
-// TruncateTables puts empty tables in the places of others, all or none.
+// TruncateTables atomically replaces tables with empty ones.
 func (d *Draft) TruncateTables(ctx context.Context, truncate catalog.Truncate) error {
 	_, err := d.change(ctx, &schemaRequest{Truncate: &truncate})
 	return err
 }
 
-// ChangeRoles makes, replaces and removes roles, all or none.
+// ChangeRoles atomically creates, replaces and drops roles.
 func (d *Draft) ChangeRoles(ctx context.Context, change catalog.RoleChange) error {
 	_, err := d.change(ctx, &schemaRequest{Roles: &change})
 	return err
 }
 
-// ChangeSchema makes a schema, or replaces its description.
+// ChangeSchema creates a schema or replaces its descriptor.
 func (d *Draft) ChangeSchema(ctx context.Context, change catalog.SchemaChange) error {
 	_, err := d.change(ctx, &schemaRequest{Schema: &change})
 	return err
 }
 
-// ChangeDefinitions makes and replaces definitions, all or none.
+// ChangeDefinitions atomically creates and replaces definitions, such as sequences and types.
 func (d *Draft) ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error {
 	_, err := d.change(ctx, &schemaRequest{Definitions: &change})
 	return err
 }
 
-// ChangeEntries replaces entries, all or none.
+// ChangeEntries atomically replaces catalog entries (owners, privileges and comments).
 func (d *Draft) ChangeEntries(ctx context.Context, change catalog.EntryChange) error {
 	_, err := d.change(ctx, &schemaRequest{Entries: &change})
 	return err

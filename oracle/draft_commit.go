@@ -17,22 +17,23 @@ import (
 )
 
 const (
-	// renewEvery is how often a node says that its drafts go on, and draftSilence how long one may
-	// be silent until it is given up.
+	// txnHeartbeatInterval is how often a node renews its catalog transactions. The oracle treats a transaction as
+	// orphaned after catalogTxnTimeout without a heartbeat.
 	renewEvery   = time.Second
 	draftSilence = 6 * renewEvery
-	// concludeFor bounds the call that ends a draft: if there is no answer the oracle finds out.
+	// finalizeTimeout limits the call that commits or aborts a catalog transaction. If the call fails, the oracle
+	// resolves the transaction itself.
 	concludeFor = 10 * time.Second
-	// maxPrepares bounds how often a draft is made anew because the catalog has changed.
+	// maxPrepares limits the retries caused by concurrent catalog changes.
 	maxPrepares = 100
 )
 
-// Prepare has the oracle make ready what the transaction publishes: from now on it is certain that
-// this can be done. With alone the transaction writes nothing else, and is committed by it. Otherwise
-// it is committed if it creates the object of the table that is returned (catalog.Decision), and
-// Commit has to follow, or Rollback, or Abandon.
+// Prepare logs the transaction's catalog changes at the oracle, which guarantees that they can be published. If
+// alone is set, the transaction writes nothing else and Prepare also commits it. Otherwise Prepare returns a
+// decision table, and the transaction commits by creating that table's object (catalog.Decision). The caller must
+// then call Commit, Rollback or Abandon.
 //
-// 40001 and the SQLSTATEs of schema changes say that it did not take effect, and will not.
+// 40001 and the SQLSTATEs of schema changes mean that the transaction did not take effect and never will.
 func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error) {
 	if !alone && d.decision == 0 {
 		if err := d.claim(ctx, claim{First: !d.claimed.Load(), OIDs: 1}); err != nil {
@@ -65,7 +66,7 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 			}
 		case alone:
 			d.c.drafts.leave(d)
-			_ = d.c.Refresh(ctx) // it is committed; others who need the newest catalog ask, too
+			_ = d.c.Refresh(ctx) // already committed; readers that need the latest catalog refresh it themselves
 			d.c.drafts.ungroup(d)
 			_ = d.c.awaitLeases(ctx, reply.Voided)
 			return nil, nil
@@ -73,12 +74,12 @@ func (d *Draft) Prepare(ctx context.Context, alone bool) (decision *catalog.Tabl
 			return catalog.DecisionTable(d.decision), nil
 		}
 	}
-	return nil, pgerror.New(pgerror.SerializationFailure, "the schema was changed by others again and again").
+	return nil, pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes").
 		WithDetail("The transaction did not take effect.")
 }
 
-// Commit publishes what was prepared. Where the oracle does not answer it finds out by itself that the
-// transaction is committed.
+// Commit publishes the prepared changes. If the oracle is unreachable, it later discovers by itself that the
+// transaction committed.
 func (d *Draft) Commit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), concludeFor)
 	defer cancel()
@@ -90,7 +91,7 @@ func (d *Draft) Commit(ctx context.Context) {
 	}
 }
 
-// Rollback gives the draft up. It does not wait.
+// Rollback aborts the catalog transaction. It does not wait for the oracle.
 func (d *Draft) Rollback() {
 	d.c.drafts.ungroup(d)
 	if d.c.drafts.leave(d) {
@@ -98,13 +99,13 @@ func (d *Draft) Rollback() {
 	}
 }
 
-// Abandon leaves it to the oracle to find out whether the transaction is committed.
+// Abandon stops the heartbeats and leaves it to the oracle to determine whether the transaction committed.
 func (d *Draft) Abandon() {
 	d.c.drafts.ungroup(d)
 	d.c.drafts.leave(d)
 }
 
-// conclude ends a draft. voided is for awaitLeases.
+// finalize commits or aborts a catalog transaction at the oracle. Pass voided to awaitLeases.
 func (c *Cache) conclude(ctx context.Context, m *concludeDraft) (voided uint64, err error) {
 	req, err := json.Marshal(m)
 	if err != nil {
@@ -115,14 +116,14 @@ func (c *Cache) conclude(ctx context.Context, m *concludeDraft) (voided uint64, 
 	return voided, err
 }
 
-// drafts are those of a node that the oracle may know of.
+// catalogTxnRegistry tracks this node's catalog transactions that the oracle may know about.
 type drafts struct {
-	wake chan struct{} // there is something to be concluded
-	// groups are the tables with groups that transactions of this node have for themselves. It is replaced under mu,
-	// and never changed; nil: there are none.
+	wake chan struct{} // signals that ended has transactions to finalize
+	// groupedTables holds the tables with placement groups that this node's transactions hold exclusively, or nil
+	// if there are none. The map is copy-on-write and is replaced under mu.
 	groups atomic.Pointer[map[object.TableID]*catalog.Table]
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	live  map[*Draft]bool
 	ended []*concludeDraft
 }
@@ -137,7 +138,7 @@ func (s *drafts) enter(d *Draft) {
 	s.live[d] = true
 }
 
-// grouped notes a table with groups that a transaction has for itself.
+// addGroupedTable records a table with placement groups that a transaction holds exclusively.
 func (s *drafts) grouped(t *catalog.Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +153,7 @@ func (s *drafts) grouped(t *catalog.Table) {
 	s.groups.Store(&next)
 }
 
-// ungroup forgets the tables of a transaction that has ended.
+// removeGroupedTables removes the tables of a finished transaction from groupedTables.
 func (s *drafts) ungroup(d *Draft) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,7 +172,7 @@ func (s *drafts) ungroup(d *Draft) {
 	}
 }
 
-// leave reports whether the draft was there.
+// unregister stops the heartbeats for d and reports whether d was registered.
 func (s *drafts) leave(d *Draft) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +181,7 @@ func (s *drafts) leave(d *Draft) bool {
 	return was
 }
 
-// end has a draft concluded behind the caller.
+// finalizeAsync queues a catalog transaction to be finalized in the background.
 func (s *drafts) end(m *concludeDraft) {
 	s.mu.Lock()
 	s.ended = append(s.ended, m)
@@ -191,7 +192,7 @@ func (s *drafts) end(m *concludeDraft) {
 	}
 }
 
-// take returns what is to be concluded, and the drafts that go on.
+// take drains the queue of transactions to finalize, and also returns the transactions that are still open.
 func (s *drafts) take() (ended []*concludeDraft, live []*Draft) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,7 +200,8 @@ func (s *drafts) take() (ended []*concludeDraft, live []*Draft) {
 	return ended, slices.Collect(maps.Keys(s.live))
 }
 
-// keepDrafts tells the oracle of this node's drafts, until the cache is closed.
+// maintainCatalogTxns sends heartbeats and queued aborts for this node's catalog transactions until the cache is
+// closed.
 func (c *Cache) keepDrafts() {
 	tick := time.NewTicker(renewEvery)
 	defer tick.Stop()
@@ -215,7 +217,7 @@ func (c *Cache) keepDrafts() {
 		ended, live := c.drafts.take()
 		for _, m := range ended {
 			ctx, cancel := context.WithTimeout(c.ctx, concludeFor)
-			_, _ = c.conclude(ctx, m) // what is not heard of is given up by the oracle
+			_, _ = c.conclude(ctx, m) // on failure, the oracle times the transaction out
 			cancel()
 		}
 		if renew && len(live) > 0 {
@@ -224,7 +226,8 @@ func (c *Cache) keepDrafts() {
 	}
 }
 
-// renewDrafts says that drafts go on, and hears which the oracle has given up.
+// renewCatalogTxns sends a heartbeat for the open catalog transactions and marks those that the oracle has already
+// aborted.
 func (c *Cache) renewDrafts(live []*Draft) {
 	ids := make([]object.TransactionID, len(live))
 	for i, d := range live {
@@ -245,7 +248,7 @@ func (c *Cache) renewDrafts(live []*Draft) {
 	}
 }
 
-// handleConclude ends a draft.
+// handleFinalize commits or aborts a catalog transaction.
 func (s *Service) handleConclude(ctx context.Context, req []byte) ([]byte, error) {
 	c := new(concludeDraft)
 	if err := format.Unmarshal(req, c); err != nil {
@@ -256,7 +259,7 @@ func (s *Service) handleConclude(ctx context.Context, req []byte) ([]byte, error
 	return binary.AppendUvarint(nil, voided), err
 }
 
-// handleRenew hears of drafts that go on, and answers for each whether it is known.
+// handleRenew records heartbeats of catalog transactions and reports for each whether the oracle still knows it.
 func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 	var live []object.TransactionID
 	if err := format.Unmarshal(req, &live); err != nil {
@@ -275,19 +278,19 @@ func (s *Service) handleRenew(ctx context.Context, req []byte) ([]byte, error) {
 	})
 }
 
-// checkClaim refuses claims that the state machine should not keep.
+// checkClaim rejects claims that are malformed or too large to store.
 func checkClaim(c *claim) error {
 	if c.Draft.IsZero() || c.OIDs > maxClaim || c.Versions > 64*maxClaim || len(c.Names)+len(c.Tables) > maxClaim {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction changes too much of the schema at once")
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
 	}
 	return nil
 }
 
-// maxClaim bounds what one statement of a draft may claim.
+// maxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
 const maxClaim = 1 << 16
 
 func checkPreparation(p *preparation) error {
-	if p.Delta == nil || p.Draft.IsZero() || p.Delta.Version != p.Delta.Base { // made over another catalog than it names
+	if p.Delta == nil || p.Draft.IsZero() || p.Delta.Version != p.Delta.Base { // the delta must be computed from its stated base catalog
 		return errMalformed
 	}
 	for _, t := range p.Delta.Tables {

@@ -7,10 +7,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Sequences that a draft has made, or restarted, are its own: nobody else takes values of them. It keeps
-// where they stand, by catalog.Sequence.State.
+// A sequence that a catalog transaction has created or restarted is private: no other transaction takes values from
+// it. The transaction tracks its position locally, keyed by catalog.Sequence.State.
 
-// ownSequence finds a sequence that is the draft's own; nil if it is not.
+// ownSequence returns the definition of a sequence if it is private to the transaction, and nil otherwise.
 func (d *Draft) ownSequence(id object.OID) *catalog.Definition {
 	seq := d.Catalog().Definitions[id]
 	if seq == nil || seq.Sequence == nil {
@@ -36,7 +36,7 @@ func (d *Draft) setSequence(state object.OID, p catalog.Position) {
 	d.sequences[state] = p
 }
 
-// AllocateSequence is that of Cache, also for the draft's own sequences.
+// AllocateSequence is like Cache.AllocateSequence, but also handles the transaction's private sequences.
 func (d *Draft) AllocateSequence(ctx context.Context, id object.OID, count int) (catalog.Block, error) {
 	seq := d.ownSequence(id)
 	if seq == nil {
@@ -50,7 +50,7 @@ func (d *Draft) AllocateSequence(ctx context.Context, id object.OID, count int) 
 	return catalog.Block{First: first, N: n, Step: seq.Sequence.Increment}, nil
 }
 
-// SequencePosition is that of Cache, also for the draft's own sequences.
+// SequencePosition is like Cache.SequencePosition, but also handles the transaction's private sequences.
 func (d *Draft) SequencePosition(ctx context.Context, id object.OID) (catalog.Position, error) {
 	if seq := d.ownSequence(id); seq != nil {
 		return d.standing(seq), nil
@@ -58,7 +58,7 @@ func (d *Draft) SequencePosition(ctx context.Context, id object.OID) (catalog.Po
 	return d.c.SequencePosition(ctx, id)
 }
 
-// RestartSequence is that of Cache, also for the draft's own sequences.
+// RestartSequence is like Cache.RestartSequence, but also handles the transaction's private sequences.
 func (d *Draft) RestartSequence(ctx context.Context, id object.OID, to catalog.Position) error {
 	seq := d.ownSequence(id)
 	if seq == nil {
@@ -68,7 +68,8 @@ func (d *Draft) RestartSequence(ctx context.Context, id object.OID, to catalog.P
 	return nil
 }
 
-// prepareSequences says where sequences stand when the draft is published.
+// prepareSequences adds the positions of the private sequences to p, so that they are published with the
+// transaction.
 func (d *Draft) prepareSequences(p *preparation) {
 	for _, seq := range p.Delta.Definitions {
 		if seq.Sequence == nil {

@@ -9,15 +9,16 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// step is one change of a draft: a schema change, or new versions of tables.
+// catalogTxnStep is one change in a catalog transaction: either a schema change or new versions for tables.
 type step struct {
-	command logCommand // nil: versions are all
-	from    numbers    // that it gives out
-	// versions are those that tables have from now on.
+	command logCommand // nil if the step only sets table versions
+	from    numbers    // the first OID and version that the step may use
+	// versions maps each changed table to its version after the step.
 	versions map[object.TableID]object.SchemaVersion
 }
 
-// apply makes the next snapshot. The answer is busy where another change is in the way.
+// apply returns the catalog that results from applying the step to snap. answer.busy is set if another schema
+// change blocks the step.
 func (s *step) apply(snap *catalog.Snapshot) (next *catalog.Snapshot, answer schemaAnswer, to numbers, err error) {
 	if s.command == nil {
 		return s.renumber(snap), answer, s.from, nil
@@ -29,11 +30,11 @@ func (s *step) apply(snap *catalog.Snapshot) (next *catalog.Snapshot, answer sch
 	if answer.busy || answer.request.Err != nil {
 		return nil, answer, s.from, nil
 	}
-	for len(t.jobs) > 0 { // partitions are told when the transaction is committed
+	for len(t.jobs) > 0 { // run jobs in memory; partitions are notified at commit
 		for _, id := range slices.Sorted(maps.Keys(t.jobs)) {
 			j := t.jobs[id]
 			if j.Adopt {
-				return nil, answer, s.from, pgerror.NotSupported("changing how the objects of a table are placed, in a transaction,")
+				return nil, answer, s.from, pgerror.NotSupported("changing the placement of a table inside a transaction")
 			}
 			t.advance(&advance{Job: id, From: j.Phase})
 		}
@@ -58,7 +59,7 @@ func (s *step) renumber(snap *catalog.Snapshot) *catalog.Snapshot {
 	return &next
 }
 
-// stateOf is a state with the catalog of a snapshot, and nothing else.
+// stateFromSnapshot returns an in-memory state that contains only the catalog of snap.
 func stateOf(snap *catalog.Snapshot) state {
 	s := newState()
 	s.Initialised, s.Catalog = true, snap.Version

@@ -21,11 +21,11 @@ const (
 	retryMost      = time.Second
 	parallelJobs   = 8
 	parallelSettle = 4
-	// parallelPartitions bounds the partitions that are told something at once.
+	// parallelPartitions limits how many partitions forAllPartitions contacts concurrently.
 	parallelPartitions = 16
 )
 
-// lead runs a driver whenever this replica leads.
+// watchLeadership runs a driver whenever this replica is the leader.
 func (s *Service) lead() {
 	roles, stop := s.group.Roles()
 	defer stop()
@@ -46,10 +46,10 @@ func (s *Service) lead() {
 				s.logger.Debug("this node leads the oracle", "term", role.Term)
 				resign = s.startDriver()
 			case !role.Leading && resign != nil:
-				s.logger.Debug("this node does not lead the oracle any more", "leader", role.Leader)
+				s.logger.Debug("this node no longer leads the oracle", "leader", role.Leader)
 				resign()
 				resign = nil
-				s.machine.changed.wake() // nobody waits here any more
+				s.machine.changed.wake() // wake waiting requests so that they return NotLeader
 			}
 		case <-s.ctx.Done():
 			return
@@ -57,7 +57,7 @@ func (s *Service) lead() {
 	}
 }
 
-// startDriver starts a driver; the function that is returned stops it.
+// startDriver starts a driver and returns a function that stops it.
 func (s *Service) startDriver() (resign func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newGate(), ended: make(chan struct{}, 1), busy: make(map[string]bool), kinds: make(map[byte]int)}
@@ -69,24 +69,24 @@ func (s *Service) startDriver() (resign func()) {
 	return func() { cancel(); <-done }
 }
 
-// driver does what the log intends, while its replica leads. Whatever it does can
-// be done again by the next one.
+// driver executes the work recorded in the oracle's log, such as moves and schema changes, while its replica is the
+// leader. Every action is idempotent, so the next leader's driver can repeat it.
 type driver struct {
 	*Service
 	ctx   context.Context
 	began time.Time
 	gate  *gate
-	ended chan struct{} // a task has ended
+	ended chan struct{} // signalled when a task ends
 	tasks sync.WaitGroup
 
 	mu    sync.Mutex
-	busy  map[string]bool // guarded by mu: tasks under way
-	kinds map[byte]int    // guarded by mu: their numbers by kind
+	busy  map[string]bool // guarded by mu; names of the running tasks
+	kinds map[byte]int    // guarded by mu; number of running tasks per kind
 
-	told atomic.Uint64 // the floor that all partitions were told
+	told atomic.Uint64 // the version floor that all partitions have received
 }
 
-// run starts tasks for what is to be done, until ctx ends.
+// run starts tasks for pending work until the driver's context ends.
 func (d *driver) run() {
 	defer d.tasks.Wait()
 	tick := time.NewTicker(retryMost)
@@ -114,7 +114,8 @@ func (d *driver) run() {
 	}
 }
 
-// start runs a task unless it runs already, or limit tasks of its kind do.
+// start runs a task in the background, unless a task with the same name is running or limit tasks of the same kind
+// are.
 func (d *driver) start(kind byte, name string, limit int, task func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -165,16 +166,16 @@ func (d *driver) startTasks() {
 	}
 }
 
-// work is what there is to do.
+// pendingWork is a snapshot of the work that the log holds for the driver.
 type work struct {
-	batches     []batch // not finished, oldest first
+	batches     []batch // unfinished batches, oldest first
 	settling    map[object.PartitionID][]object.LocationVersion
 	jobs        []job
 	floor       object.LocationVersion
 	forgettable uint64
 }
 
-// maxSettle bounds the moves of one Settle.
+// maxMovesPerCleanup limits the number of moves in one command.Settle.
 const maxSettle = 256
 
 func (m *Machine) work() *work {
@@ -195,15 +196,15 @@ func (m *Machine) work() *work {
 	return w
 }
 
-// table returns the present descriptor of a table, or that of a group; nil if there is none.
+// table returns the current descriptor for a table id or placement group id, or nil if there is none.
 func (m *Machine) table(id object.TableID) *catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.st.placed(id)
 }
 
-// retry calls fn until it succeeds; false if the driver ends before that, or live
-// says that the task was done by another one (nil: it is always live).
+// retry calls fn with backoff until it succeeds. It returns false if the driver stops first, or if live reports
+// that the task is no longer needed. live may be nil.
 func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 	delay := retryFirst
 	for n := 1; ; n++ {
@@ -215,7 +216,7 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 			return false
 		}
 		if n == 10 {
-			d.logger.Warn("the oracle cannot go on with a task, and keeps trying", "task", what, "error", err)
+			d.logger.Warn("oracle task keeps failing; still retrying", "task", what, "error", err)
 		}
 		select {
 		case <-time.After(delay):
@@ -226,18 +227,18 @@ func (d *driver) retry(what string, live func() bool, fn func() error) bool {
 	}
 }
 
-// refused is the error of a partition that did not execute a command.
+// rejectionError reports that a partition rejected a command without executing it.
 type refused struct {
 	partition object.PartitionID
 	refusal   *command.Refusal
 }
 
 func (e *refused) Error() string {
-	return fmt.Sprintf("partition %d refuses (reason %d)", e.partition, e.refusal.Reason)
+	return fmt.Sprintf("partition %d rejected the command (reason %d)", e.partition, e.refusal.Reason)
 }
 
-// execute sends a command to a partition. A refusal is an error, *refused. Where
-// the partition lacks the table's descriptor it is given it.
+// execute sends a command to a partition and returns a rejection as a *rejectionError. If the partition lacks the
+// table's descriptor, execute installs it so that a retry can succeed.
 func (d *driver) execute(p object.PartitionID, table object.TableID, body command.Body) (any, error) {
 	crashpoint.Before(body)
 	outcome, err := d.partitions.Execute(d.ctx, p, body)
@@ -272,15 +273,15 @@ func (d *driver) execute(p object.PartitionID, table object.TableID, body comman
 	return nil, &refused{p, refusal}
 }
 
-// propose has an entry logged.
+// propose replicates a command through the oracle's log, with crash points for fault tests.
 func (d *driver) propose(ctx context.Context, c logCommand) (any, error) {
 	crashpoint.Before(c)
 	defer crashpoint.After(c)
 	return d.Service.propose(ctx, c)
 }
 
-// everywhere calls fn for each partition, several at once, again and again until
-// it has succeeded for all; false as in retry.
+// forAllPartitions calls fn concurrently for every partition, retrying each call until it succeeds. It returns
+// false under the same conditions as retry.
 func (d *driver) everywhere(what string, live func() bool, fn func(p object.PartitionID) error) bool {
 	var wg sync.WaitGroup
 	var failed atomic.Bool
@@ -308,14 +309,13 @@ func (m *Machine) partitionIDs() []object.PartitionID {
 	return ids
 }
 
-// raise raises the floor in the log.
 func (d *driver) raise() error {
 	_, err := d.propose(d.ctx, &raiseFloor{})
 	return err
 }
 
-// tellFloor has all partitions forget what is below the floor. They forget a part
-// each time that they are told.
+// announceFloor makes all partitions discard their records below the version floor. Each command discards only some
+// records, so it is repeated until none are left.
 func (d *driver) tellFloor(floor object.LocationVersion) {
 	told := d.everywhere("floor", nil, func(p object.PartitionID) error {
 		for {

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// endDrafts gives up the drafts that no node has spoken for.
+// resolveOrphanedTxns starts a task to resolve each catalog transaction whose heartbeats have stopped.
 func (d *driver) endDrafts() {
 	for id, decision := range d.machine.drafts() {
 		if d.drafts.silence(id, d.began) > draftSilence {
@@ -21,8 +21,8 @@ func (d *driver) endDrafts() {
 	}
 }
 
-// drafts are those that there are, with the tables that tell whether they are committed; 0: they
-// are not.
+// catalogTxns maps each open catalog transaction to the decision table that records whether it committed. The table
+// id is 0 if the transaction is not prepared.
 func (m *Machine) drafts() map[object.TransactionID]object.TableID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -38,7 +38,7 @@ func (m *Machine) drafts() map[object.TransactionID]object.TableID {
 	return all
 }
 
-// endDraft concludes a draft whose node is gone.
+// resolveOrphanedTxn commits or aborts a catalog transaction whose node is gone.
 func (d *driver) endDraft(id object.TransactionID, decision object.TableID) {
 	live := func() bool { _, known := d.machine.drafts()[id]; return known }
 	committed := false
@@ -48,13 +48,14 @@ func (d *driver) endDraft(id object.TransactionID, decision object.TableID) {
 	}) {
 		return
 	}
-	d.retry("conclude "+id.String(), live, func() error {
+	d.retry("finalize "+id.String(), live, func() error {
 		_, err := d.propose(d.ctx, &concludeDraft{Draft: id, Commit: committed, Lost: true})
 		return err
 	})
 }
 
-// decide finds out whether a transaction is committed. If it is not, it never will be.
+// forceDecision reports whether a prepared transaction committed. It first tries to write an abort decision, so a
+// transaction that has not committed yet never will.
 func (d *driver) decide(table object.TableID) (committed bool, err error) {
 	t := catalog.DecisionTable(table)
 	id, row := catalog.Decision(table, false)
@@ -71,7 +72,7 @@ func (d *driver) decide(table object.TableID) (committed bool, err error) {
 	return d.decided(d.ctx, home, t)
 }
 
-// decided reads a decision.
+// readDecision reads the commit decision from the decision table t.
 func (d *driver) decided(ctx context.Context, home object.PartitionID, t *catalog.Table) (committed bool, err error) {
 	said := false
 	program := &command.Program{Project: []expr.Expr{expr.NewColumn(1, datum.Bool, "committed")}}
@@ -79,14 +80,14 @@ func (d *driver) decided(ctx context.Context, home object.PartitionID, t *catalo
 		for _, row := range rows {
 			values, err := datum.DecodeTuple(row, nil)
 			if err != nil || len(values) != 1 {
-				return false, fmt.Errorf("oracle: a decision cannot be read: %w", err)
+				return false, fmt.Errorf("oracle: could not read commit decision: %w", err)
 			}
 			said, committed = true, values[0].Bool()
 		}
 		return true, nil
 	})
 	if err == nil && !said {
-		err = fmt.Errorf("oracle: partition %d does not have the decision of table %d", home, t.ID)
+		err = fmt.Errorf("oracle: partition %d has no commit decision in table %d", home, t.ID)
 	}
 	return committed, err
 }

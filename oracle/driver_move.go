@@ -12,9 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// move takes a batch from its source to its destination. Departure and arrival
-// are idempotent by the batch's version, and so is the log's note that they are
-// done: another driver may have done some of them before.
+// move moves a batch from its source to its destination. The departure, the arrival and the finishing log command
+// are idempotent by the batch's version, because a previous leader may already have executed some of them.
 func (d *driver) move(b batch) {
 	d.setActive(b.move, true)
 	defer d.setActive(b.move, false)
@@ -24,7 +23,7 @@ func (d *driver) move(b batch) {
 		d.finish(name, &b, departed, missing(departed))
 		return
 	}
-	travels := b.step != copyStep // nothing is on its way where it is only copied
+	travels := b.step != copyStep // a copy-only step puts no object in transit
 	if travels && !d.gate.enter(d.ctx) {
 		return
 	}
@@ -47,7 +46,8 @@ func (d *driver) move(b batch) {
 	}
 }
 
-// departAndArrive moves a batch in two steps. It returns nil where the batch is not to be worked on any more.
+// departAndArrive moves a batch in two steps. It returns nil if the batch is already finished or the driver has
+// stopped.
 func (d *driver) departAndArrive(name string, b *batch) (departed *command.Departed, reason string) {
 	live := d.liveBatch(b.move)
 	if !d.retry(name+", departure", live, func() (err error) {
@@ -59,7 +59,8 @@ func (d *driver) departAndArrive(name string, b *batch) (departed *command.Depar
 	return departed, reason
 }
 
-// restAfter makes a pause after a step that has copied. None follows where the next one may switch.
+// throttleAfter pauses after a step that copied part of a placement group. There is no pause if the copy has caught
+// up and the next step can switch over.
 func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
 	for i := range departed.Objects {
 		switch o := &departed.Objects[i]; {
@@ -73,7 +74,7 @@ func (d *driver) restAfter(departed *command.Departed, step time.Duration) {
 	}
 }
 
-// lockedRest is the pause after a switch that has met locks.
+// lockedRetryDelay is the pause after locks have prevented a placement group from switching over.
 const lockedRest = 50 * time.Millisecond
 
 func (d *driver) rest(step time.Duration, state command.CopyState) {
@@ -87,11 +88,12 @@ func (d *driver) sleep(pause time.Duration) {
 	}
 }
 
-// discard ends the copies of groups: first where they live, so that nothing is noted any more.
+// discard removes the leftover copies of placement groups. It starts with the partition where the groups are live,
+// so that this partition stops tracking changes for the copy.
 func (d *driver) discard(b batch) {
 	d.setActive(b.move, true)
 	defer d.setActive(b.move, false)
-	name, live := fmt.Sprintf("move %d, end of copies", b.move), d.liveBatch(b.move)
+	name, live := fmt.Sprintf("move %d, discard copies", b.move), d.liveBatch(b.move)
 	for _, p := range []object.PartitionID{b.to, b.from} {
 		for more := true; more; {
 			began := time.Now()
@@ -118,7 +120,8 @@ func discarded(move object.LocationVersion, groups int) *finish {
 	return &finish{move: move, fates: slices.Repeat([]fate{gone}, groups)}
 }
 
-// transfer moves groups in one step, if source and destination can do that; see Partitions.Transfer.
+// transfer moves placement groups in one step if the source and destination support it, and returns nil otherwise.
+// See Partitions.Transfer.
 func (d *driver) transfer(b *batch) *command.Departed {
 	depart := d.departure(b)
 	if len(depart.Spans) == 0 || d.machine.table(b.table) == nil || !d.liveBatch(b.move)() {
@@ -133,7 +136,7 @@ func (d *driver) transfer(b *batch) *command.Departed {
 	return departed
 }
 
-// departure is the command that takes a batch out of its source.
+// departCommand returns the command that removes a batch from its source.
 func (d *driver) departure(b *batch) *command.Depart {
 	depart := &command.Depart{Move: b.move, To: b.to, Objects: b.ids, Spans: d.machine.groupSpans(b)}
 	if len(depart.Spans) > 0 && b.to != 0 {
@@ -144,8 +147,8 @@ func (d *driver) departure(b *batch) *command.Depart {
 	return depart
 }
 
-// liveBatch says whether a batch still has to be worked on: a task may begin late,
-// or a replaced driver may not know that it was.
+// liveBatch returns a function that reports whether a batch is still unfinished. A task may start late, or its
+// driver may have been replaced without knowing it yet.
 func (d *driver) liveBatch(move object.LocationVersion) func() bool {
 	return func() bool {
 		d.machine.mu.RLock()
@@ -165,8 +168,7 @@ func (s *Service) setActive(move object.LocationVersion, active bool) {
 	}
 }
 
-// depart takes the batch out of its source. Where the table was dropped nothing
-// departs.
+// depart removes the objects of a batch from their source. Nothing departs if the table was dropped.
 func (d *driver) depart(b *batch) (departed *command.Departed, reason string, err error) {
 	nothing := &command.Departed{Objects: make([]command.Departure, len(b.ids))}
 	if d.machine.table(b.table) == nil {
@@ -178,12 +180,12 @@ func (d *driver) depart(b *batch) (departed *command.Departed, reason string, er
 	}
 	departed, ok := outcome.(*command.Departed)
 	if !ok || len(departed.Objects) != len(b.ids) {
-		return nil, "", errors.New("oracle: the answer to a departure has another form")
+		return nil, "", errors.New("oracle: unexpected reply to a depart command")
 	}
 	return departed, missing(departed), nil
 }
 
-// missing says what is to be told of objects that have not departed.
+// missingReason returns the reason to record if some objects were not found at the source, and "" otherwise.
 func missing(departed *command.Departed) string {
 	if slices.ContainsFunc(departed.Objects, func(o command.Departure) bool {
 		return !o.Gone && !o.Deferred && !o.Locked && o.Copy == command.NotCopied
@@ -193,7 +195,7 @@ func missing(departed *command.Departed) string {
 	return ""
 }
 
-// arrive puts what has departed into its destination.
+// arrive writes the departed objects to their destination.
 func (d *driver) arrive(b *batch, departed *command.Departed) error {
 	arrive := d.departure(b).Arrival(departed)
 	exist := make(map[object.TableID]bool)
@@ -215,7 +217,7 @@ func (d *driver) arrive(b *batch, departed *command.Departed) error {
 	return err
 }
 
-// finish notes in the log what became of the batch.
+// finish records the outcome of a batch in the oracle's log.
 func (d *driver) finish(name string, b *batch, departed *command.Departed, reason string) {
 	c := newFinish(b.move, departed, reason, time.Now().UnixMicro())
 	d.retry(name+", end", d.liveBatch(b.move), func() error {
@@ -243,8 +245,8 @@ func newFinish(move object.LocationVersion, departed *command.Departed, reason s
 	return c
 }
 
-// release has a partition give up ids without objects. Where they belong to a
-// static table, their homes have to hear that they may be created there again.
+// release makes a partition relinquish the ids of a batch that have no object. For a static table, it then notifies
+// each id's home partition that the id may be created there again.
 func (d *driver) release(b batch) {
 	name := fmt.Sprintf("release %d", b.move)
 	var departed *command.Departed
@@ -272,7 +274,8 @@ func (d *driver) release(b batch) {
 	d.finish(name, &b, departed, "")
 }
 
-// homes returns what has departed by its home, as far as that is another partition.
+// departedByHome groups the departed ids of a batch by home partition. It omits ids that have no home or whose home
+// is the source.
 func (m *Machine) homes(b *batch, departed *command.Departed) map[object.PartitionID][]object.ID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -285,9 +288,10 @@ func (m *Machine) homes(b *batch, departed *command.Departed) map[object.Partiti
 	return homes
 }
 
-// settle tells a source which of its moves are finished.
+// cleanUpSource lets a source partition clean up after finished moves, and then removes those moves from the
+// oracle's state.
 func (d *driver) settle(from object.PartitionID, moves []object.LocationVersion) {
-	if !d.retry(fmt.Sprintf("settle, partition %d", from), nil, func() error {
+	if !d.retry(fmt.Sprintf("clean up moves, partition %d", from), nil, func() error {
 		_, err := d.execute(from, 0, &command.Settle{Moves: moves})
 		return err
 	}) {

@@ -17,19 +17,19 @@ import (
 )
 
 const (
-	// adoptAtOnce is the number of objects that are given entries in one log entry.
+	// backfillBatchSize is the number of directory entries that one backfill command creates.
 	adoptAtOnce = 1024
-	// cleanAtOnce is the number of entries that one log entry removes.
+	// purgeBatchSize is the number of directory pages that one purge command deletes.
 	cleanAtOnce = 1024
-	// cleanTables is the number of tables that one log entry looks at for them: a transaction can
-	// drop thousands.
+	// purgeBatchTables is the number of tables that one purge command examines. A transaction can drop thousands of
+	// tables.
 	cleanTables = 16
-	// tablesAtOnce is the number of tables that a partition is told of at once.
+	// parallelTables is the number of table commands sent to a partition concurrently.
 	tablesAtOnce = 32
 )
 
-// job does what the job's phase needs and takes it to the next one. Whatever it
-// does, another driver may have done before.
+// runJobPhase executes the current phase of a job and advances the job to the next phase. A previous leader may
+// already have done any part of the work.
 func (d *driver) job(j *job) {
 	var failure *pgerror.Error
 	ok := false
@@ -54,7 +54,8 @@ func (d *driver) job(j *job) {
 	})
 }
 
-// liveJob says whether a job is still in its phase: a task may begin late.
+// liveJob returns a function that reports whether a job is still in the same phase. A task may start after its
+// phase has ended.
 func (d *driver) liveJob(j *job) func() bool {
 	return func() bool {
 		d.machine.mu.RLock()
@@ -64,8 +65,8 @@ func (d *driver) liveJob(j *job) func() bool {
 	}
 }
 
-// fence has all partitions refuse what was planned against older descriptors, and
-// waits until no object of a table that will have entries is on its way.
+// fence makes all partitions reject statements planned against older descriptors. If the job will backfill the
+// directory, fence also waits until no object of the table is in transit.
 func (d *driver) fence(j *job) bool {
 	tables := j.Tables
 	if j.Kind == jobAlter {
@@ -88,7 +89,7 @@ func (d *driver) fence(j *job) bool {
 	return true
 }
 
-// underWay reports whether objects of a table are being moved or released.
+// hasMovesInFlight reports whether objects of a table are being moved or released.
 func (m *Machine) underWay(table object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -100,8 +101,9 @@ func (m *Machine) underWay(table object.TableID) bool {
 	return false
 }
 
-// tell gives all partitions descriptors, and has them drop tables. Those of the entries of indexes are among them: a query
-// that has given out rows cannot start over for a partition that lacks one.
+// sendDescriptors installs the descriptors of tables on all partitions and drops the tables in dropped. It includes
+// the hidden tables that store index entries, because a query that has already returned rows cannot restart if a
+// partition lacks a descriptor.
 func (d *driver) tell(what string, j *job, tables, dropped []*catalog.Table) bool {
 	return d.everywhere(what, d.liveJob(j), func(p object.PartitionID) error {
 		if err := someAtOnce(tables, func(t *catalog.Table) error {
@@ -122,7 +124,8 @@ func (d *driver) tell(what string, j *job, tables, dropped []*catalog.Table) boo
 	})
 }
 
-// someAtOnce calls each for all tables, for some of them side by side: their commands share an entry of the log.
+// forTablesConcurrently calls each for every table, parallelTables at a time, so that the resulting commands can
+// share a log entry.
 func someAtOnce(tables []*catalog.Table, each func(*catalog.Table) error) error {
 	for some := range slices.Chunk(tables, tablesAtOnce) {
 		errs := make([]error, len(some))
@@ -138,14 +141,14 @@ func someAtOnce(tables []*catalog.Table, each func(*catalog.Table) error) error 
 	return nil
 }
 
-// overtaken reports whether a table has a newer descriptor, or was dropped: then
-// partitions need not, or must not, hear of this one.
+// isSuperseded reports whether the table has a newer descriptor or was dropped. Sending t to the partitions would
+// then be unnecessary or wrong.
 func (d *driver) overtaken(t *catalog.Table) bool {
 	now := d.machine.table(t.ID)
 	return now == nil || now.Version > t.Version
 }
 
-// install tells all partitions the outcome of a job.
+// install sends the result of a job to all partitions.
 func (d *driver) install(j *job) bool {
 	switch j.Kind {
 	case jobSlots:
@@ -180,7 +183,7 @@ func (m *Machine) slots() []object.Location {
 	return m.st.slots
 }
 
-// cleanUp removes the directory's entries of dropped tables.
+// purgeDroppedTables deletes the directory entries of the tables that a job has dropped.
 func (d *driver) cleanUp(j *job) bool {
 	for at := 0; at != allClean; {
 		if !d.retry(fmt.Sprintf("clean up after job %d", j.ID), d.liveJob(j), func() error {
@@ -196,13 +199,13 @@ func (d *driver) cleanUp(j *job) bool {
 	return true
 }
 
-// whole is the range of all objects of a table.
+// wholeTableSpan returns the key span that covers all objects of a table.
 func whole(t object.TableID) []command.Span {
 	return []command.Span{{Start: object.NewID(t, nil), End: object.NewID(t+1, nil)}}
 }
 
-// scan reads all objects of a fenced table in one partition, as far as program
-// wants them; rows are handed over until it returns false.
+// scan reads the objects of a fenced table in one partition, filtered and projected by program. It passes each
+// chunk to rows until that function returns false.
 func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Table, program *command.Program, limit int64, rows func(rows [][]byte) (bool, error)) error {
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: whole(t.ID), Program: command.EncodeProgram(program), Limit: limit}
 	chunk, err := d.partitions.Read(ctx, p, read)
@@ -234,7 +237,7 @@ func (d *driver) scan(ctx context.Context, p object.PartitionID, t *catalog.Tabl
 	}
 }
 
-// adoptAll gives all objects of a table that was static entries.
+// backfillTable creates directory entries for all objects of a table that stops being static.
 func (d *driver) adoptAll(j *job) bool {
 	t := d.machine.table(j.Base.ID)
 	if t == nil {
@@ -276,14 +279,14 @@ func (d *driver) adoptAll(j *job) bool {
 	})
 }
 
-// idOfRow makes an object id of a row that holds its key.
+// idOfRow builds an object id from a row that consists of the primary key columns.
 func idOfRow(table object.TableID, row []byte, types []datum.Type) (object.ID, error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil {
 		return "", err
 	}
 	if len(values) != len(types) {
-		return "", errors.New("oracle: a row of a scan has another width")
+		return "", errors.New("oracle: scanned row has an unexpected number of columns")
 	}
 	var key []byte
 	for i, v := range values {
@@ -301,8 +304,8 @@ func asPostgres(err error) *pgerror.Error {
 	return pgerror.New(pgerror.InternalError, "%v", err)
 }
 
-// verify looks for objects that the new descriptor does not allow. Its failure is
-// the change's. What a constraint computes may take for ever, so this ends with its sender.
+// verify scans for rows that violate the new descriptor. A non-nil failure makes the schema change fail. Evaluating
+// a constraint can take arbitrarily long, so the scan is cancelled when the client stops waiting.
 func (d *driver) verify(j *job) (failure *pgerror.Error, ok bool) {
 	t := d.machine.table(j.Base.ID)
 	if t == nil {
@@ -344,8 +347,8 @@ func (d *driver) verify(j *job) (failure *pgerror.Error, ok bool) {
 	return nil, true
 }
 
-// isDataError reports whether an error came from evaluating an expression over a
-// row, so that it would come again: classes 22 and 42, and what limits a program.
+// isDataError reports whether an error came from evaluating an expression on a row, so that a retry would fail
+// again. This covers data, constraint, syntax, resource limit and unsupported feature errors.
 func isDataError(e *pgerror.Error) bool {
 	switch e.Code[:min(2, len(e.Code))] {
 	case "22", "23", "42", "53", "54", "0A":
@@ -354,7 +357,7 @@ func isDataError(e *pgerror.Error) bool {
 	return false
 }
 
-// unfence has tables be used again that are fenced for nobody.
+// unfence proposes to unfence the tables that no job or catalog transaction holds, if there are any.
 func (d *driver) unfence() error {
 	found := false
 	err := d.group.Read(d.ctx, func() error {

@@ -9,27 +9,25 @@ import (
 )
 
 const (
-	// sweepEntries is the number of directory entries that one sweep looks at.
+	// sweepEntries is the number of directory entries that one sweep examines.
 	sweepEntries = 8192
-	// sweepTargets is the number of objects that a partition is asked about at once.
+	// sweepTargets is the number of objects checked with one read from a partition.
 	sweepTargets = 512
-	// sweepGroups is the number of groups that a partition is to give up at once, if they are empty.
+	// sweepGroups is the number of placement groups in one release. The partition releases only the empty ones.
 	sweepGroups = 64
-	// sweepRounds bounds how often a partition is asked again about the rest, after
-	// it has refused because of some.
+	// sweepRounds limits the attempts of a read that a partition rejects because it does not own some of the ids.
 	sweepRounds = 3
 )
 
-// sweeper looks through the directory, a part at a time, for ids that were
-// assigned and hold no object: their create never came, or their release was lost.
-// One task at a time uses it.
+// directorySweeper scans the directory incrementally and releases ids that have a location but no object. These
+// arise if a create never arrived or a release was lost. It is not safe for concurrent use.
 type sweeper struct {
 	*driver
-	next   object.ID              // where the next sweep begins
-	before object.LocationVersion // entries from here on are too young to be judged
+	next   object.ID              // the id at which the next sweep starts
+	before object.LocationVersion // entries with this version or later are too recent to sweep
 }
 
-// entry is a directory entry.
+// directoryItem is an id and its location, as returned by a directory scan.
 type entry struct {
 	id       object.ID
 	location object.Location
@@ -40,7 +38,7 @@ func (s *sweeper) sweep() {
 	s.before = object.LocationVersion(s.machine.clock.Load() + 1)
 	entries, next, err := s.machine.entries(s.next, sweepEntries)
 	if err != nil {
-		s.logger.Warn("the oracle could not look through its directory", "error", err)
+		s.logger.Warn("could not scan the oracle's directory", "error", err)
 		return
 	}
 	s.next = next
@@ -72,8 +70,8 @@ func (s *sweeper) sweep() {
 	}
 }
 
-// allOf lists the entries of groups. Whether one has rows is looked at where it is to be given up: that
-// costs no more than to ask before.
+// allGroupIDs returns the ids of all the given placement groups. The release itself checks whether a group is
+// empty, which is no more expensive than checking beforehand.
 func allOf(_ object.PartitionID, _ *catalog.Table, groups []entry) []object.ID {
 	ids := make([]object.ID, len(groups))
 	for i := range groups {
@@ -82,8 +80,8 @@ func allOf(_ object.PartitionID, _ *catalog.Table, groups []entry) []object.ID {
 	return ids
 }
 
-// withoutObjects asks a partition which of the entries it holds no object of. An
-// answer that does not come is none: the sweep comes by again.
+// idsWithoutObjects asks a partition which of the given ids have no object. Errors are ignored, because a later
+// sweep checks the ids again.
 func (s *sweeper) withoutObjects(p object.PartitionID, t *catalog.Table, entries []entry) []object.ID {
 	var absent []object.ID
 	for range sweepRounds {
@@ -106,7 +104,7 @@ func (s *sweeper) withoutObjects(p object.PartitionID, t *catalog.Table, entries
 		if err != nil || chunk.Refusal == nil || chunk.Refusal.Reason != command.Elsewhere {
 			return absent
 		}
-		// Ids that the partition does not own at all have no object there either.
+		// If the partition does not own an id and knows no other location for it, the id has no object.
 		strange := make(map[object.ID]bool, len(chunk.Refusal.Objects))
 		for _, r := range chunk.Refusal.Objects {
 			strange[r.ID] = true
@@ -122,8 +120,8 @@ func (s *sweeper) withoutObjects(p object.PartitionID, t *catalog.Table, entries
 	return absent
 }
 
-// entries reads a part of the directory, a page beyond limit entries at most; next is
-// where the following part begins.
+// scanDirectory reads directory entries starting at from. It may exceed limit by up to one page. next is the
+// starting point for the following call, or "" at the end.
 func (m *Machine) entries(from object.ID, limit int) (list []entry, next object.ID, err error) {
 	space := m.space.Load()
 	if space == nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Statements over key ranges need a moment when no object of theirs is on its way.
-// Batches that overlap for longer than transitMost are therefore let end, and for
-// transitRest nothing departs. Where they do not end for drainMost (one may wait for a
-// transaction), the others go on, and for drainAgain this is not tried again.
+// A range scan needs an instant at which none of its objects is in transit. After batches have been in transit
+// continuously for maxTransitPeriod, new departures wait until those batches arrive, and then for transitPause. If
+// the batches do not arrive within drainTimeout (one may be waiting for a transaction), departures resume and
+// draining is not attempted again for drainRetryDelay.
 const (
 	transitMost = 200 * time.Millisecond
 	transitRest = 20 * time.Millisecond
@@ -20,25 +20,25 @@ const (
 	drainAgain  = 2 * time.Second
 )
 
-// gate counts the batches on their way and holds departures back so that there are
-// moments without any.
+// departureGate counts the move batches in transit and periodically blocks departures, so that there are periods
+// with no batch in transit.
 type gate struct {
 	now   func() time.Time
 	after func(d time.Duration, f func())
 
 	mu    sync.Mutex
-	under int           // guarded by mu: batches that may be on their way
-	since time.Time     // guarded by mu: from when on there was no rest
-	idle  time.Time     // guarded by mu: when under has become zero
-	pause chan struct{} // guarded by mu: closed when departures may go on; nil: they may
-	rests bool          // guarded by mu: in the pause all have arrived
+	under int           // guarded by mu; number of batches that may be in transit
+	since time.Time     // guarded by mu; when the last pause in transit ended
+	idle  time.Time     // guarded by mu; when inTransit last dropped to zero
+	pause chan struct{} // guarded by mu; closed when departures may resume; nil if not paused
+	rests bool          // guarded by mu; all batches have arrived during this pause
 }
 
 func newGate() *gate {
 	return &gate{now: time.Now, after: func(d time.Duration, f func()) { time.AfterFunc(d, f) }}
 }
 
-// enter waits until a batch may depart; false if ctx has ended before.
+// enter waits until a batch may depart. It returns false if ctx ends first.
 func (g *gate) enter(ctx context.Context) bool {
 	for {
 		pause := g.tryEnter()
@@ -53,7 +53,7 @@ func (g *gate) enter(ctx context.Context) bool {
 	}
 }
 
-// tryEnter counts a batch, or returns what has to be waited for.
+// tryEnter admits a batch and returns nil, or returns a channel that is closed when the current pause ends.
 func (g *gate) tryEnter() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,7 +78,7 @@ func (g *gate) tryEnter() <-chan struct{} {
 	return pause
 }
 
-// leave says that a batch has arrived, as its source knows.
+// leave records that a batch has arrived and that its source has been notified.
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -92,7 +92,7 @@ func (g *gate) leave() {
 	}
 }
 
-// end lets departures go on, if that pause lasts still.
+// endPause resumes departures if the given pause is still the current one.
 func (g *gate) end(pause chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -105,12 +105,12 @@ func (g *gate) end(pause chan struct{}) {
 	}
 }
 
-// arrived tells a source at once that a batch has arrived, beside the entry that
-// finishes it: statements over the ranges that the objects have left wait for
-// nothing else. Where it fails, they wait for Settle.
+// notifyArrival notifies the source that a batch has arrived, without waiting for the log entry that finishes the
+// batch. Range scans on the source are waiting only for this notification. If it fails, they wait for
+// cleanUpSource.
 func (d *driver) arrived(from object.PartitionID, move object.LocationVersion) {
 	settle := &command.Settle{Moves: []object.LocationVersion{move}, Arrived: true}
 	if _, err := d.execute(from, 0, settle); err != nil {
-		d.logger.Debug("a source was not told of an arrival", "partition", from, "move", uint64(move), "error", err)
+		d.logger.Debug("could not notify source partition of arrival", "partition", from, "move", uint64(move), "error", err)
 	}
 }

@@ -9,22 +9,21 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// What follows is for who runs a Machine without a Service: the simulation of whole
-// clusters, which owns log, clock and network itself. The functions return encoded
-// commands for Machine.Apply, and read its outcomes.
+// This file supports running a Machine without a Service, as the cluster simulation does with its own log, clock
+// and network. The functions encode commands for Machine.Apply and interpret its results.
 
-// InitialiseEntry founds the cluster.
+// InitialiseEntry encodes a command that registers the partitions of a new cluster.
 func InitialiseEntry(partitions []catalog.Partition) []byte {
 	return (&initialise{Partitions: partitions}).append(nil)
 }
 
-// CreateTableEntry makes a table; its outcome says which. It becomes public at
-// once, and its job stays until it is advanced.
+// CreateTableEntry encodes a command that creates a table. The table is published immediately, and its job remains
+// until it is advanced. Pass the result to CreatedTable.
 func CreateTableEntry(request RequestID, spec catalog.TableSpec) []byte {
 	return (&createTable{Request: request, Spec: spec}).append(nil)
 }
 
-// CreatedTable reads the outcome of a CreateTableEntry; 0 where there is no table.
+// CreatedTable returns the table id from the result of a CreateTableEntry command, or 0 if the command failed.
 func CreatedTable(outcome any) object.TableID {
 	if a, ok := outcome.(schemaAnswer); ok && a.request.Err == nil {
 		return a.request.Table
@@ -32,11 +31,11 @@ func CreatedTable(outcome any) object.TableID {
 	return 0
 }
 
-// AssignEntry gives ids without a location one.
+// AssignEntry encodes a command that assigns locations to ids that have none.
 func AssignEntry(items []catalog.Assignment) []byte { return (&assign{items: items}).append(nil) }
 
-// Assigned reads the outcome of an AssignEntry: the location that stands of the nth
-// item; busy says that it cannot be assigned now.
+// AssignedLocation returns the current location of the nth item from the result of an AssignEntry command. busy
+// means that the item cannot be assigned now.
 func Assigned(outcome any, n int) (location object.Location, busy bool) {
 	list, ok := outcome.([]assigned)
 	if !ok || n >= len(list) {
@@ -45,62 +44,64 @@ func Assigned(outcome any, n int) (location object.Location, busy bool) {
 	return list[n].location, list[n].busy
 }
 
-// MovesEntry intends to move ids: all, or none while one of them is busy.
+// MovesEntry encodes a command that starts moving all of ids, or none of them if any is busy.
 func MovesEntry(to object.PartitionID, ids []object.ID, pin catalog.PinMode) []byte {
 	return (&beginMoves{to: to, ids: ids, whole: true, pin: pin}).append(nil)
 }
 
-// CancelMovesEntry has groups go back that are on their way to a partition, and have not left whole.
+// CancelMovesEntry encodes a command that cancels the moves of placement groups that are only partly copied to the
+// given partition.
 func CancelMovesEntry(to object.PartitionID, ids []object.ID) []byte {
 	return (&cancelMoves{to: to, ids: ids}).append(nil)
 }
 
-// ReleasesEntry intends to drop the entries of ids without an object.
+// ReleasesEntry encodes a command that starts removing the directory entries of ids without an object.
 func ReleasesEntry(ids []object.ID) []byte { return (&beginReleases{ids: ids}).append(nil) }
 
-// FinishEntry notes what became of a batch.
+// FinishEntry encodes a command that records the outcome of a batch.
 func FinishEntry(move object.LocationVersion, departed *command.Departed) []byte {
 	return newFinish(move, departed, "", 0).append(nil)
 }
 
-// DiscardedEntry notes that the copies of a batch with so many groups are gone.
+// DiscardedEntry encodes a command that finishes a discard batch with the given number of placement groups.
 func DiscardedEntry(move object.LocationVersion, groups int) []byte {
 	return discarded(move, groups).append(nil)
 }
 
-// SettledEntry forgets moves whose source has settled them.
+// CleanedUpEntry encodes a command that removes finished moves after their source has cleaned up.
 func SettledEntry(moves []object.LocationVersion) []byte {
 	return (&settled{moves: moves}).append(nil)
 }
 
-// RaiseFloorEntry raises the floor as far as it can be.
+// RaiseFloorEntry encodes a command that raises the version floor as far as possible.
 func RaiseFloorEntry() []byte { return (&raiseFloor{}).append(nil) }
 
-// Batch is a move, or with To 0 a release, that the log intends.
+// MoveBatch is an unfinished batch of moves, or of releases if To is 0.
 type Batch struct {
 	Move  object.LocationVersion
 	Table object.TableID
 	From  object.PartitionID
 	To    object.PartitionID
 	IDs   []object.ID
-	// Of large groups: CopyOnly is for the Depart. Discard says that both partitions get a command.Discard in its place.
+	// CopyOnly and Discard apply to large placement groups. CopyOnly is passed on in the command.Depart. Discard
+	// means that both partitions receive a command.Discard instead of a Depart.
 	CopyOnly, Discard bool
 }
 
-// Settling are finished moves whose source has to be told.
+// SourceCleanup lists finished moves that their source partition still has to clean up.
 type Settling struct {
 	From  object.PartitionID
 	Moves []object.LocationVersion
 }
 
-// Work is what the leader has to drive.
+// PendingWork is the work that the oracle's leader has to execute.
 type Work struct {
 	Batches  []Batch    // oldest first
-	Settling []Settling // ascending by source
+	Settling []Settling // sorted by source partition
 	Floor    object.LocationVersion
 }
 
-// Work returns what there is to drive.
+// Work returns the work that is pending in this replica's state.
 func (m *Machine) Work() Work {
 	w := m.work()
 	out := Work{Floor: w.floor}
@@ -120,8 +121,7 @@ func (m *Machine) Locate(ids []object.ID) ([]object.Location, error) {
 	return locations, err
 }
 
-// Home returns the partition that the static rule gives an object; 0 where the
-// table is not static.
+// Home returns the partition that static placement computes for an object, or 0 if the table is not static.
 func (m *Machine) Home(id object.ID) object.PartitionID {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -6,16 +6,17 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 )
 
-// What it takes to execute commands, about. It decides only which of them share an entry of the log.
+// Approximate costs of applying commands. They only affect which commands share a log entry.
 const (
-	// idTime is that of an id that is moved or released: its page of the directory is read and written.
+	// idTime is the cost of moving or releasing one id, which reads and writes its directory page.
 	idTime = 10 * time.Microsecond
-	// tableTime is that of a table which a job takes a step with, and descriptorTime that of each byte of a descriptor that it stores.
+	// tableTime is the cost per table of advancing a job. descriptorTime is the additional cost per byte of stored
+	// descriptor.
 	tableTime      = 10 * time.Microsecond
 	descriptorTime = 10 * time.Nanosecond
 )
 
-// Estimate is of replication.Estimator: some commands are short, and name much that is in the state.
+// Estimate implements replication.Estimator. It accounts for commands that are short but touch much of the state.
 func (m *Machine) Estimate(b []byte) time.Duration {
 	if len(b) == 0 {
 		return 0

@@ -6,24 +6,23 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// feedLength is the number of updates that a replica keeps for subscribers. One
-// that falls further behind misses some, which costs it redirects and nothing
-// else.
+// feedLength is the number of location updates that a replica buffers for subscribers. A subscriber that falls
+// further behind misses updates, which only costs it redirects.
 const feedLength = 1 << 14
 
-// Update says that an object has a new location, or none any more.
+// LocationUpdate announces that an object has a new location or that its directory entry was released.
 type Update struct {
 	ID object.ID
-	// Location is where the object arrived; with Gone its Version says when the
-	// entry was dropped.
+	// Location is the object's new location. If Released is set, Location.Version is the version at which the entry
+	// was removed.
 	Location object.Location
 	Gone     bool
-	// Kept says that an object of a static table has an entry although it is at its home:
-	// it is pinned there.
+	// PinnedAtHome means that an object of a static table is pinned at its home partition, and therefore has a
+	// directory entry.
 	Kept bool
 }
 
-// feed keeps the last updates for those who subscribe.
+// updateFeed is a ring buffer of recent location updates for subscribers.
 type feed struct {
 	mu   sync.Mutex
 	ring []Update // guarded by mu; update n is at n % feedLength
@@ -47,7 +46,7 @@ func (f *feed) publish(updates []Update) {
 	f.news.wake()
 }
 
-// wake tells subscribers to look at the catalog.
+// wake prompts subscribers to check for a new catalog.
 func (f *feed) wake() { f.news.wake() }
 
 // position returns the number of the next update.
@@ -57,8 +56,8 @@ func (f *feed) position() uint64 {
 	return f.end
 }
 
-// since appends the updates from a position on, at most limit, and returns the
-// position behind them. missed says that some are not kept any more.
+// since appends up to limit updates, starting at position, and returns the position after them. missed is true if
+// some updates are no longer buffered.
 func (f *feed) since(position uint64, limit int, into []Update) (updates []Update, next uint64, missed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

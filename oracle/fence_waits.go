@@ -11,15 +11,17 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// FenceWait says that a transaction waits for another one, which is changing the schema.
+// FenceWait records that the transaction Waiter is waiting for the transaction Holder, which is changing the
+// schema.
 type FenceWait struct {
 	Waiter object.TransactionID `json:"waiter"`
 	Holder object.TransactionID `json:"holder"`
 }
 
-// fenceWaits are those that this node has heard of lately. The zero value is ready for use.
+// fenceWaitGraph is the wait-for graph of the fence waits recently reported to this node. The zero value is ready
+// for use.
 type fenceWaits struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	waits map[object.TransactionID]fenceWait
 }
 
@@ -28,10 +30,11 @@ type fenceWait struct {
 	heard  time.Time
 }
 
-// waitHeard is how long a wait counts after it was heard of: who waits says so more often.
+// fenceWaitExpiry is how long a reported wait remains in the graph. Waiters repeat their report more often than
+// this.
 const waitHeard = 2 * holdFor
 
-// note takes a wait in, if it is one, and returns all that there are.
+// report adds wait to the graph, unless it is empty, and returns all current waits.
 func (w *fenceWaits) note(wait FenceWait) []FenceWait {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,14 +46,14 @@ func (w *fenceWaits) note(wait FenceWait) []FenceWait {
 	return all
 }
 
-// add takes a wait in, and drops those that are old. mu is held.
+// add records a wait and removes expired ones. The caller must hold mu.
 func (w *fenceWaits) add(wait FenceWait) {
 	now := time.Now()
 	if w.waits == nil {
 		w.waits = make(map[object.TransactionID]fenceWait)
 	}
 	switch {
-	case wait.Holder.IsZero(): // it waits for nobody any more, or somebody only asks
+	case wait.Holder.IsZero(): // the wait has ended, or the caller only reads the graph
 		delete(w.waits, wait.Waiter)
 	case !wait.Waiter.IsZero():
 		w.waits[wait.Waiter] = fenceWait{wait.Holder, now}
@@ -62,8 +65,9 @@ func (w *fenceWaits) add(wait FenceWait) {
 	}
 }
 
-// block takes in that a claim waits for another draft. It is refused where that waits, over others,
-// for the claim's. Nobody sees a wait that is refused: else both ends of a circle would be.
+// addUnlessDeadlock records that a claim is waiting for another catalog transaction. If the wait would close a
+// cycle, it returns a deadlock error and removes the wait before unlocking. Otherwise the transactions at both ends
+// of the cycle could be aborted.
 func (w *fenceWaits) block(wait FenceWait) *pgerror.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,14 +77,14 @@ func (w *fenceWaits) block(wait FenceWait) *pgerror.Error {
 		if at == wait.Waiter {
 			delete(w.waits, wait.Waiter)
 			return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").
-				WithDetail("Transactions %s and %s wait for what the other one is changing of the schema.", wait.Waiter, wait.Holder)
+				WithDetail("Transactions %s and %s are waiting for each other's schema changes.", wait.Waiter, wait.Holder)
 		}
 		at = w.waits[at].holder
 	}
 	return nil
 }
 
-// handleAwait hears of a transaction that waits for another one.
+// handleFenceWait records a wait between transactions and returns all current waits.
 func (s *Service) handleAwait(ctx context.Context, req []byte) ([]byte, error) {
 	var wait FenceWait
 	if err := format.Unmarshal(req, &wait); err != nil {
@@ -93,8 +97,8 @@ func (s *Service) handleAwait(ctx context.Context, req []byte) ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// Await says that a transaction waits for one that has tables for itself. It returns all such waits; without
-// a waiter it only does that.
+// ReportFenceWait reports that waiter is waiting for tables fenced by holder, and returns all such waits in the
+// cluster. A zero holder ends the wait. With a zero waiter, the call only reads the waits.
 func (c *Cache) Await(ctx context.Context, waiter, holder object.TransactionID) ([]FenceWait, error) {
 	req, err := json.Marshal(FenceWait{waiter, holder})
 	if err != nil {

@@ -8,26 +8,25 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// gather puts the items of many callers into few calls: while as many calls as
-// allowed are under way, what comes waits, and goes out together in the next one.
-// A caller's items go out after it came, so that an answer is never older than the
-// question. Who waits while a call finds the oracle without a leader for as long as calls try is told so with it, and
-// does not try as long once more.
+// requestBatcher combines the items of many callers into few calls to the oracle. While the maximum number of calls
+// is in flight, new items are queued and sent together in the next call. Items are always sent after the caller
+// submits them, so a result is never older than its request. If a call times out because the oracle has no leader,
+// the queued callers fail immediately instead of waiting for another timeout.
 type gather[Q, A any] struct {
-	ctx      context.Context // of the calls
+	ctx      context.Context // context for the batched calls
 	call     func(ctx context.Context, items []Q) ([]A, error)
-	most     int // items of one call
-	parallel int // calls at once
-	limit    int // items that may wait
+	most     int // maximum number of items per call
+	parallel int // maximum number of concurrent calls
+	limit    int // maximum number of queued items
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []*ticket[Q, A]
-	items   int // of waiting
-	calls   int // under way
+	items   int // total number of items in waiting
+	calls   int // number of calls in flight
 	running sync.WaitGroup
 }
 
-// ticket is what one caller waits for. done is closed when answers and err are set.
+// queuedRequest holds one caller's items and results. done is closed after answers and err are set.
 type ticket[Q, A any] struct {
 	items   []Q
 	answers []A
@@ -35,7 +34,7 @@ type ticket[Q, A any] struct {
 	done    chan struct{}
 }
 
-// do returns an answer for each item. The items must not be changed any more.
+// do submits items and returns one result per item. The caller must not modify items afterwards.
 func (g *gather[Q, A]) do(ctx context.Context, items []Q) ([]A, error) {
 	if len(items) == 0 {
 		return nil, nil
@@ -69,7 +68,7 @@ func (g *gather[Q, A]) do(ctx context.Context, items []Q) ([]A, error) {
 	}
 }
 
-// doParts answers more items than one call takes.
+// doParts splits items that exceed maxItems into several consecutive calls.
 func (g *gather[Q, A]) doParts(ctx context.Context, items []Q) ([]A, error) {
 	answers := make([]A, 0, len(items))
 	for len(items) > 0 {
@@ -84,7 +83,7 @@ func (g *gather[Q, A]) doParts(ctx context.Context, items []Q) ([]A, error) {
 	return answers, nil
 }
 
-// withdraw takes back a ticket that has not gone out yet.
+// cancel removes a request from the queue if it has not been sent yet.
 func (g *gather[Q, A]) withdraw(t *ticket[Q, A]) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -97,7 +96,8 @@ func (g *gather[Q, A]) withdraw(t *ticket[Q, A]) {
 	}
 }
 
-// take removes what goes out in the next call; none ends the worker.
+// nextBatch dequeues the requests for the next call. If the queue is empty, it returns nil and the worker must
+// exit.
 func (g *gather[Q, A]) take() []*ticket[Q, A] {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -146,7 +146,7 @@ func (g *gather[Q, A]) work() {
 	}
 }
 
-// refuse ends what has not gone out yet with an error.
+// failQueued fails all requests that have not been sent yet with err.
 func (g *gather[Q, A]) refuse(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,25 +10,24 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// Objects of a table that is not static are assigned, and then created: two rounds of
-// replication. Where the oracle shares its log with their partitions both are one
-// entry: the oracle considers the assignment, the partitions the creates, with the
-// location version that the assignment would give; all take effect, or none. It is for
-// ids that the directory has no entry of. Of others the oracle says no, and they go the
-// long way.
+// An object of a non-static table is first assigned and then created, which takes two rounds of replication. If the
+// oracle shares a Raft group with the object's partition, a single-entry commit does both. The oracle evaluates the
+// assignment, the partitions evaluate the creates with the resulting location version, and all of them take effect
+// or none does. This works only for ids without a directory entry. For other ids the oracle votes no, and the
+// caller falls back to two rounds.
 
 var _ replication.Joint = (*Machine)(nil)
 
-// errNotAssign is of what must not get into a log.
-var errNotAssign = errors.New("only assignments can be executed jointly")
+// errNotAssign rejects other commands in a single-entry commit. They must never reach the log.
+var errNotAssign = errors.New("only assignments can be part of a single-entry commit")
 
-// JointAssignment encodes the oracle's part: ids that are to be given locations. It is
-// what Joint checks, and what Machine.Consider answers with a *command.Assigned.
+// SingleEntryAssignment encodes the oracle's part of a single-entry commit: the ids to assign.
+// CheckSingleEntryAssignment validates the encoding, and Machine.Consider replies to it with a *command.Assigned.
 func JointAssignment(items []catalog.Assignment, at time.Time) []byte {
 	return (&assign{items: items, at: at.UnixMicro()}).append(nil)
 }
 
-// CheckJoint refuses what is no JointAssignment.
+// CheckSingleEntryAssignment returns an error unless encoded is a valid assignment command.
 func CheckJoint(encoded []byte) error {
 	c, err := decodeCommand(encoded)
 	if err != nil {
@@ -40,7 +39,8 @@ func CheckJoint(encoded []byte) error {
 	return nil
 }
 
-// Consider finds out whether all ids of an assignment can be given new locations.
+// Consider is the oracle's vote in a single-entry commit. It agrees if every id of the assignment can be given a
+// new location.
 func (m *Machine) Consider(encoded []byte, _ []any) (answer any, agreed bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,7 +61,7 @@ func (m *Machine) Consider(encoded []byte, _ []any) (answer any, agreed bool, er
 	return &command.Assigned{Version: object.LocationVersion(t.upcoming())}, true, nil
 }
 
-// Decide carries out the assignment that was considered, or drops it.
+// Decide applies or discards the assignment that was passed to Machine.Consider.
 func (m *Machine) Decide(carryOut bool, _ []any) (answer any, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,8 +81,7 @@ func (m *Machine) Decide(carryOut bool, _ []any) (answer any, err error) {
 	return &command.Assigned{Version: version}, t.err
 }
 
-// fresh reports whether all ids of an assignment would be given a location by it, a new
-// one. They are different ids.
+// canAssignAll reports whether the ids of c are distinct and each of them would receive a new location.
 func (t *tx) fresh(c *assign) bool {
 	for from, to := range runs(c.items) {
 		vacant := t.vacantRun(c.items[from:to])
@@ -95,7 +94,7 @@ func (t *tx) fresh(c *assign) bool {
 	return len(c.items) > 0 && distinct(c.items)
 }
 
-// distinct reports whether no two items have one id.
+// distinctIDs reports whether all items have different ids.
 func distinct(items []catalog.Assignment) bool {
 	ascending := true
 	for i := range items[1:] {

@@ -14,49 +14,49 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// maxFinished bounds the moves whose outcome by object is kept for those who wait.
+// maxFinished is the number of finished batches whose per-object outcomes are kept for waiting requests.
 const maxFinished = 256
 
-// maxFormer bounds the snapshots that are kept so that a node which has one is told only what has changed since.
+// maxOldSnapshots is the number of earlier catalog snapshots that are kept, so that a node that has one of them can
+// receive a delta.
 const maxFormer = 4
 
-// Machine is the oracle's state machine: the catalog, in memory, and the
-// directory, in its space. It implements replication.StateMachine,
-// replication.Committer, replication.Estimator and replication.Joint.
+// Machine is the oracle's state machine. It keeps the catalog in memory and the directory in its storage space. It
+// implements replication.StateMachine, replication.Committer, replication.Estimator and replication.Joint.
 type Machine struct {
 	logger *slog.Logger
 
 	space    atomic.Pointer[storage.Space]
 	snapshot atomic.Pointer[catalog.Snapshot]
-	clock    atomic.Uint64 // of what can be read from the space
-	// inDoubt says that a transaction is being committed that changes the catalog: what it has
-	// written may be seen already.
+	clock    atomic.Uint64 // logical clock of the state that is readable from space
+	// inDoubt is true while a transaction that changes the catalog is prepared but not finalized. The transaction's
+	// rows may already be visible.
 	inDoubt atomic.Bool
 	feed    *feed
-	changed broadcast // jobs, batches or the floor have changed
+	changed broadcast // signalled when jobs, batches or the version floor change
 
-	mu       sync.RWMutex // guards what follows; Apply writes
+	mu       sync.RWMutex // guards the fields below; Apply takes the write lock
 	st       state
-	updates  []Update        // of Apply, until Committed
-	finished []*finishedMove // the last ones, oldest first
+	updates  []Update        // produced by Apply, published by Committed
+	finished []*finishedMove // recently finished batches, oldest first
 	next     *catalog.Snapshot
-	former   []*catalog.Snapshot // the last ones before snapshot, oldest first
-	doubtful bool                // inDoubt, from the next Committed on
+	former   []*catalog.Snapshot // the most recent earlier catalogs, oldest first
+	doubtful bool                // the value of inDoubt after the next Committed
 	woken    bool
-	entry    *tx      // that is being applied; nil between entries
-	before   counters // it
-	joint    *assign  // that is considered; nil: it is not to be carried out
+	entry    *tx      // context of the log entry being applied; nil between entries
+	before   counters // the counters before the current log entry
+	joint    *assign  // assignment that awaits a single-entry commit decision, or nil
 }
 
-// finishedMove is the outcome of a batch of moves by object.
+// finishedMove holds the per-object outcomes of a finished move batch.
 type finishedMove struct {
 	move  object.LocationVersion
 	ids   []object.ID
 	fates []fate
-	next  object.LocationVersion // the batch of those that follow
+	next  object.LocationVersion // the follow-up batch, if any
 }
 
-// NewMachine makes a state machine; a nil logger discards.
+// NewMachine creates a state machine. A nil logger discards log output.
 func NewMachine(logger *slog.Logger) *Machine {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -86,7 +86,7 @@ func (m *Machine) Open(space *storage.Space) error {
 	return nil
 }
 
-// Apply executes an entry of the log.
+// Apply executes the commands of a log entry.
 func (m *Machine) Apply(entry replication.Entry, b *storage.Batch) ([]any, error) {
 	m.BeginEntry(entry, b)
 	results := make([]any, len(entry.Commands))
@@ -100,14 +100,14 @@ func (m *Machine) Apply(entry replication.Entry, b *storage.Batch) ([]any, error
 	return results, nil
 }
 
-// BeginEntry begins to apply an entry command by command; see replication.Joint.
+// BeginEntry starts applying a log entry one command at a time; see replication.Joint.
 func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.entry, m.before = &tx{state: &m.st, b: b, index: entry.Index}, m.st.counters
 }
 
-// Execute executes the next command of the entry.
+// Execute executes the next command of the current log entry.
 func (m *Machine) Execute(encoded []byte) (any, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,8 +123,8 @@ func (m *Machine) Execute(encoded []byte) (any, error) {
 	return result, t.err
 }
 
-// keepOutcomes keeps the outcomes of the moves that a command has finished, before any
-// other sees in the state that they are. The caller holds mu.
+// keepOutcomes saves the outcomes of the batches that the last command finished. The caller must hold mu, so that
+// no reader sees a finished batch without its outcomes.
 func (m *Machine) keepOutcomes() {
 	m.finished = append(m.finished, m.entry.finished...)
 	m.entry.finished = nil
@@ -135,7 +135,7 @@ func (m *Machine) keepOutcomes() {
 
 func (t *tx) malformed(err error) error { return fmt.Errorf("oracle: entry %d: %w", t.index, err) }
 
-// FinishEntry ends the entry.
+// FinishEntry completes the log entry that BeginEntry started.
 func (m *Machine) FinishEntry() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -220,7 +220,7 @@ func (t *tx) execute(c logCommand) any {
 	return nil
 }
 
-// Committed shows readers and subscribers what Apply has changed.
+// Committed makes the changes from Apply visible to readers and subscribers.
 func (m *Machine) Committed(uint64) {
 	m.mu.Lock()
 	updates, next, woken := m.updates, m.next, m.woken
@@ -241,10 +241,10 @@ func (m *Machine) Committed(uint64) {
 	}
 }
 
-// Snapshot returns the catalog as this replica has it.
+// Snapshot returns this replica's current catalog.
 func (m *Machine) Snapshot() *catalog.Snapshot { return m.snapshot.Load() }
 
-// formerSnapshot returns the catalog of an older version; nil where it is not kept.
+// oldSnapshot returns the catalog with the given earlier version, or nil if it is no longer kept.
 func (m *Machine) formerSnapshot(version uint64) *catalog.Snapshot {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -256,7 +256,7 @@ func (m *Machine) formerSnapshot(version uint64) *catalog.Snapshot {
 	return nil
 }
 
-// snapshot makes the catalog's public form.
+// snapshot returns an immutable copy of the catalog.
 func (s *state) snapshot() *catalog.Snapshot {
 	snap := &catalog.Snapshot{
 		Version:    s.Catalog,
@@ -269,12 +269,11 @@ func (s *state) snapshot() *catalog.Snapshot {
 	return snap
 }
 
-// locate reads locations from the directory. The clock is that of a state that
-// the answers are at least as new as.
+// locate reads locations from the directory. The locations come from a state at least as new as the returned clock.
 func (m *Machine) locate(ids []object.ID) (locations []object.Location, clock uint64, err error) {
 	space := m.space.Load()
 	if space == nil {
-		return nil, 0, fmt.Errorf("oracle: locate before the state machine was opened")
+		return nil, 0, fmt.Errorf("oracle: cannot locate objects before the state machine is opened")
 	}
 	clock = m.clock.Load()
 	locations = make([]object.Location, len(ids))

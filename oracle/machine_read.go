@@ -28,7 +28,7 @@ func (m *Machine) slotsInstalled() bool {
 	return m.st.Initialised
 }
 
-// installing returns the jobs that give partitions descriptors by which statements are planned already.
+// installingJobs returns the jobs that are still sending already published descriptors to the partitions.
 func (m *Machine) installing() (jobs []uint64) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -49,7 +49,7 @@ func (m *Machine) requestOf(id RequestID) (r request, known bool) {
 	return request{}, false
 }
 
-// moves returns the finished moves and then those under way, oldest first.
+// moves returns the recently finished and the in-flight moves, oldest first.
 func (m *Machine) moves() []catalog.Move {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -72,8 +72,8 @@ func (m *Machine) hasPartition(p object.PartitionID) bool {
 	return m.st.partition(p) != nil
 }
 
-// history returns the places of an object, oldest first; none where the directory has no
-// entry. Of an entry without a history it is where it lives.
+// history returns the placement history of an object, oldest first, or nil if the directory has no entry. For an
+// entry without a history it returns only the current location.
 func (m *Machine) history(id object.ID) ([]catalog.Placed, error) {
 	space := m.space.Load()
 	newest, past, err := newestPlace(space, id)
@@ -86,15 +86,15 @@ func (m *Machine) history(id object.ID) ([]catalog.Placed, error) {
 			return nil, err
 		} else if found {
 			if places, err = decodePast(v); err != nil {
-				return nil, fmt.Errorf("oracle: places of an object: %w", err)
+				return nil, fmt.Errorf("oracle: could not decode placement history: %w", err)
 			}
 		}
 	}
 	return append(places, newest), nil
 }
 
-// newestPlace returns where an object lives, and since when; zero where the directory has no entry. past
-// reports whether it has older places of the object.
+// currentPlacement returns the latest placement record of an object, which is zero if the directory has no entry.
+// past reports whether earlier placements are stored.
 func newestPlace(space *storage.Space, id object.ID) (newest catalog.Placed, past bool, err error) {
 	if space == nil {
 		return catalog.Placed{}, false, nil
@@ -109,7 +109,7 @@ func newestPlace(space *storage.Space, id object.ID) (newest catalog.Placed, pas
 		return catalog.Placed{}, false, fmt.Errorf("oracle: directory entry: %w", err)
 	}
 	r := &p.entries[at]
-	if !r.known { // nor is there an older place
+	if !r.known { // an entry without a placement record has no earlier ones either
 		return catalog.Placed{To: r.Partition}, false, nil
 	}
 	return r.newest, r.past, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Methods of the cluster transport. On the wire: append only.
+// Method numbers for the cluster transport. They are part of the wire format, so add new ones only at the end.
 const (
 	methodLocate uint16 = 0x0201 + iota
 	methodAssign
@@ -33,11 +33,11 @@ const (
 	methodInstalled
 )
 
-// streamUpdates is the stream of updates that nodes subscribe to.
+// streamUpdates names the stream on which nodes receive location and catalog updates.
 const streamUpdates = "oracle-updates"
 
-// locateRequest asks where objects live. With confirm, locations below the floor
-// are given new versions, so that what they stamp is not refused.
+// locateRequest asks for the locations of objects. If confirm is set, locations below the version floor get new
+// versions, so that partitions accept commands that carry them.
 type locateRequest struct {
 	confirm bool
 	ids     []object.ID
@@ -53,8 +53,8 @@ func decodeLocateRequest(b []byte) (*locateRequest, error) {
 	return m, d.end()
 }
 
-// locateAnswer holds a location for each id, zero where there is none, as of a
-// state that is at least as new as clock.
+// locateAnswer holds one location per id, which is zero if the id has none. The locations come from a state at
+// least as new as clock.
 type locateAnswer struct {
 	clock     uint64
 	locations []object.Location
@@ -94,7 +94,7 @@ func appendAssigned(dst []byte, answers []assigned) []byte {
 	return dst
 }
 
-// Flags of an answer to an assignment. On the wire: append only.
+// Flags in the encoding of an assignResult. They are part of the wire format, so add new ones only at the end.
 const (
 	assignedBusy byte = 1 << iota
 	assignedBarred
@@ -111,8 +111,7 @@ func decodeAssigned(b []byte) ([]assigned, error) {
 	return answers, d.end()
 }
 
-// appendAssignRequest encodes a request of assignments; their origins follow behind them,
-// where there are any.
+// appendAssignRequest encodes assignments, followed by their origins if any assignment has one.
 func appendAssignRequest(dst []byte, items []catalog.Assignment) []byte {
 	dst = appendAssignments(dst, items)
 	if !slices.ContainsFunc(items, hasOrigin) {
@@ -130,7 +129,7 @@ func decodeAssignRequest(b []byte) ([]catalog.Assignment, error) {
 	return items, d.end()
 }
 
-// append encodes the answer to a question for values of a sequence.
+// append encodes the reply to a request for sequence values.
 func (t *taken) append(dst []byte) []byte {
 	dst = binary.AppendVarint(appendBool(dst, t.stale), t.first)
 	dst = binary.AppendVarint(binary.AppendVarint(dst, t.n), t.step)
@@ -146,8 +145,8 @@ func decodeTaken(b []byte) (taken, error) {
 	return t, d.end()
 }
 
-// appendMoveRequest encodes a request of moves. What it means to pins, who wants it, and
-// the sizes of the objects follow where that is not the usual.
+// appendMoveRequest encodes a move request. The pin mode, origin, reasons and object sizes are omitted if all have
+// their default values.
 func appendMoveRequest(dst []byte, m *catalog.MoveRequest) []byte {
 	dst = appendIDs(binary.AppendUvarint(dst, uint64(m.To)), m.IDs)
 	if m.Pin == catalog.KeepPins && m.Origin == (catalog.Origin{}) && m.Reasons == nil && m.Bytes == nil {
@@ -194,7 +193,7 @@ func decodeMoveResults(b []byte) []catalog.MoveResult {
 	return results
 }
 
-// schemaRequest asks for a schema change; one of its pointers is set.
+// schemaRequest requests a schema change. Exactly one of its pointer fields is set.
 type schemaRequest struct {
 	Request     RequestID                 `json:"request"`
 	Create      *catalog.TableSpec        `json:"create,omitempty"`
@@ -212,7 +211,7 @@ type schemaRequest struct {
 	Prepare     *preparation              `json:"prepare,omitempty"`
 }
 
-// command returns the log command of the request.
+// command validates the request and returns its log command.
 func (m *schemaRequest) command() (logCommand, error) {
 	c := m.unchecked()
 	return c, checkCommand(c)
@@ -250,7 +249,8 @@ func (m *schemaRequest) unchecked() logCommand {
 	return nil
 }
 
-// checkCommand refuses a schema change that the state machine could not work with: before it is proposed, and when it is read from the log.
+// checkCommand rejects schema changes that the state machine cannot apply. It runs before a command is proposed and
+// again when the command is decoded from the log.
 func checkCommand(c logCommand) error {
 	switch c := c.(type) {
 	case nil:
@@ -281,83 +281,83 @@ func checkCommand(c logCommand) error {
 	return nil
 }
 
-// publishable refuses a request of so many bytes that is too much for one entry of the log. A single table, role or entry has
-// bounds of its own.
+// checkSize rejects a request whose encoded size is too large for one log entry. Requests for a single table, role
+// or catalog entry are exempt, because they have their own limits.
 func (m *schemaRequest) publishable(bytes int) error {
 	switch {
 	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
 		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
 		return nil
 	case m.Prepare != nil:
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction changes too much of the schema: %d bytes of descriptions", bytes).
-			WithDetail("At most %d bytes can be committed at once, those of a thousand tables or more.", maxPublishedBytes).
-			WithHint("Commit between the changes.")
+		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction: %d bytes of descriptors", bytes).
+			WithDetail("A transaction can commit at most %d bytes of descriptors, which is enough for a thousand tables or more.", maxPublishedBytes).
+			WithHint("Split the changes into several transactions.")
 	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d bytes of descriptions", bytes).
-		WithDetail("At most %d bytes can be changed at once, the privileges and comments of some thousand tables.", maxPublishedBytes).
-		WithHint("Use several statements, each for some of the objects.")
+	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d bytes of descriptors", bytes).
+		WithDetail("A statement can change at most %d bytes, which is enough for the privileges and comments of a few thousand tables.", maxPublishedBytes).
+		WithHint("Split the objects across several statements.")
 }
 
-// checkTable refuses descriptors that the state machine could not work with.
+// checkTable rejects table descriptors that the state machine cannot use.
 func checkTable(t *catalog.Table) error {
 	if t == nil || t.Name == "" || len(t.PrimaryKey) == 0 {
-		return pgerror.New(pgerror.InternalError, "the description of a table is incomplete")
+		return pgerror.New(pgerror.InternalError, "table descriptor is incomplete")
 	}
 	for _, c := range t.PrimaryKey {
 		if c < 0 || c >= len(t.Columns) {
-			return pgerror.New(pgerror.InternalError, "the primary key of a table names column %d of %d", c, len(t.Columns))
+			return pgerror.New(pgerror.InternalError, "primary key refers to column %d, but the table has %d columns", c, len(t.Columns))
 		}
 	}
 	for _, c := range t.Placement.Columns {
 		if c < 0 || c >= len(t.PrimaryKey) {
-			return pgerror.New(pgerror.InternalError, "the placement of a table names key column %d of %d", c, len(t.PrimaryKey))
+			return pgerror.New(pgerror.InternalError, "placement refers to key column %d, but the primary key has %d columns", c, len(t.PrimaryKey))
 		}
 	}
 	if g := &t.Placement.Group; g.Columns < 0 || g.Columns > len(t.PrimaryKey) || g.Columns > 0 && g.Name == "" {
-		return pgerror.New(pgerror.InternalError, "the group of a table has %d of %d key columns", g.Columns, len(t.PrimaryKey))
+		return pgerror.New(pgerror.InternalError, "invalid placement group with %d of %d primary key columns", g.Columns, len(t.PrimaryKey))
 	}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.InGroup && !t.FixesGroup(x) {
-			return pgerror.New(pgerror.InternalError, "the keys of an index in groups do not say in which")
+			return pgerror.New(pgerror.InternalError, "key of an index stored in placement groups does not determine the group")
 		}
 	}
 	return nil
 }
 
-// schemaReply is the answer to a schemaRequest. Pending means: ask again, with
-// the same request.
+// schemaReply is the reply to a schemaRequest. If Pending is set, the client must send the same request again.
 type schemaReply struct {
 	Pending bool           `json:"pending,omitempty"`
 	Created bool           `json:"created,omitempty"`
 	Table   object.TableID `json:"table"`
 	Numbers *numbers       `json:"numbers,omitempty"`
 	Stale   bool           `json:"stale,omitempty"`
-	Voided  uint64         `json:"voided,omitempty"` // as in request
+	Voided  uint64         `json:"voided,omitempty"` // see applyContext.voided
 	Err     *pgerror.Error `json:"err,omitempty"`
 }
 
-// delta is what has changed in the catalog: all of it for who has nothing.
+// catalogDelta is the difference between two catalog versions, or the full catalog for a node that has no known
+// version.
 type delta struct {
 	Version uint64           `json:"version"`
-	Base    uint64           `json:"base,omitempty"` // what it is the difference to
-	Full    bool             `json:"full,omitempty"` // what is not in Tables does not exist
+	Base    uint64           `json:"base,omitempty"` // the catalog version that the delta applies to
+	Full    bool             `json:"full,omitempty"` // the delta replaces the whole catalog
 	Tables  []*catalog.Table `json:"tables,omitempty"`
 	Removed []object.TableID `json:"removed,omitempty"`
-	Slots   []byte           `json:"slots,omitempty"` // as appendCluster
-	// Policies are all that there are; nil where they are as they were.
+	Slots   []byte           `json:"slots,omitempty"` // partitions and slots, encoded by appendCluster
+	// Policies is the complete list of placement policies, or nil if the list is unchanged.
 	Policies []catalog.Policy  `json:"policies,omitzero"`
-	Roles    []catalog.Role    `json:"roles,omitzero"`    // as Policies
-	Settings []catalog.Setting `json:"settings,omitzero"` // as Policies
-	Schemas  []catalog.Schema  `json:"schemas,omitzero"`  // as Policies
-	// Entries are those that are new, or have changed; Disowned are gone.
+	Roles    []catalog.Role    `json:"roles,omitzero"`    // complete list; nil if unchanged
+	Settings []catalog.Setting `json:"settings,omitzero"` // complete list; nil if unchanged
+	Schemas  []catalog.Schema  `json:"schemas,omitzero"`  // complete list; nil if unchanged
+	// Entries lists the new and changed catalog entries, and RemovedEntries the deleted ones.
 	Entries  []*catalog.Entry `json:"entries,omitempty"`
 	Disowned []object.OID     `json:"disowned,omitempty"`
-	// Definitions are those that are new, or have changed; Undefined are gone.
+	// Definitions lists the new and changed definitions, and RemovedDefinitions the deleted ones.
 	Definitions []*catalog.Definition `json:"definitions,omitempty"`
 	Undefined   []object.OID          `json:"undefined,omitempty"`
 }
 
-// difference returns what makes next of old; old may be nil.
+// diffCatalogs returns the delta that turns old into next. If old is nil, it returns a full delta.
 func difference(old, next *catalog.Snapshot) *delta {
 	d := &delta{Version: next.Version, Full: old == nil}
 	if old != nil {
@@ -417,12 +417,13 @@ func difference(old, next *catalog.Snapshot) *delta {
 	return d
 }
 
-// samePolicy reports whether two descriptions are one: versions are not used twice.
+// samePolicy reports whether two placement policies are identical. Comparing versions suffices because versions are
+// never reused.
 func samePolicy(a, b catalog.Policy) bool { return a.Name == b.Name && a.Version == b.Version }
 
 func sameRole(a, b catalog.Role) bool { return a.ID == b.ID && a.Version == b.Version }
 
-// apply makes the next snapshot.
+// apply returns the catalog that results from applying the delta to old.
 func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	next := &catalog.Snapshot{
 		Version: d.Version, Partitions: old.Partitions, Slots: old.Slots, Policies: old.Policies, Roles: old.Roles, Schemas: old.Schemas, Settings: old.Settings,
@@ -482,7 +483,7 @@ func (d *delta) apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	return next, nil
 }
 
-// decodeDelta is the inverse of json.Marshal.
+// decodeDelta decodes and validates a JSON-encoded catalogDelta.
 func decodeDelta(b []byte) (*delta, error) {
 	d := new(delta)
 	if err := format.Unmarshal(b, d); err != nil {

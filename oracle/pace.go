@@ -7,44 +7,50 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// A large group is copied in steps, and what is left of it is discarded in steps. Nobody waits for them, but they take time of the
-// machines. Where the processors are busy a pause of up to restFor steps follows each, so that others have most of that time: they lose
-// about three times the share that the steps take, since stores flush and compact more often.
+// A large placement group is copied in steps, and its old copy is discarded in steps. The steps run in the
+// background but compete with clients for the machines. If the CPUs are busy, each step is followed by a pause of
+// up to pauseFactor times its duration. Clients lose about three times the fraction of time that the steps take,
+// because the stores flush and compact more often.
 const (
-	// stepRows take some milliseconds of each replica's time. A group that has no more moves in one step.
+	// stepRows is the number of rows per step, which takes a few milliseconds on each replica. A placement group
+	// with no more rows than this moves in one step.
 	stepRows    = 512
 	restFor     = 15
 	longestRest = 650 * time.Millisecond
-	// A group that grows faster than it is copied would never arrive: with each restHalfLife for which steps have followed each other,
-	// within longestGap, pauses become half as long.
+	// A placement group that grows faster than it is copied would never arrive. Pauses therefore halve after every
+	// pauseHalfLife of continuous copying. Copying is continuous if the gaps between steps are shorter than
+	// maxStepGap.
 	restHalfLife = 30 * time.Minute
 	longestGap   = time.Minute
-	// Nor would one whose rows are written faster: pauses also halve with each halfSteps that try to catch up. While these make progress
-	// they do so only gainingHalves times: behind steps without pauses the group's writers would queue up.
+	// A placement group whose rows are updated faster than they are copied would never arrive either. Pauses
+	// therefore also halve after every stepsPerHalving catch-up steps. While those steps make progress, pauses
+	// halve at most maxHalvingsWithProgress times, because the group's writers would queue up behind back-to-back
+	// steps.
 	halfSteps     = 16
 	gainingHalves = 2
 )
 
-// pace is that of all large groups which the oracle moves. It is in the leader's memory.
+// copyThrottle paces the copying of all large placement groups that are being moved. It exists only in the leader's
+// memory.
 type pace struct {
-	crowded func() float64 // says how busy the processors are, from 0 to 1; nil: crowd does
+	crowded func() float64 // returns the CPU load from 0 to 1; if nil, monitor is used
 
 	mu    sync.Mutex
 	crowd crowd     // guarded by mu
-	until time.Time // guarded by mu: when all pauses so far are over
-	since time.Time // guarded by mu: from when on steps have followed each other
-	late  int       // guarded by mu: steps that have not caught up, since the last switch
+	until time.Time // guarded by mu; end of all pauses scheduled so far
+	since time.Time // guarded by mu; start of the current run of steps
+	late  int       // guarded by mu; catch-up steps since the last switchover
 }
 
-// switched notes that a copy has caught up for good.
+// switched records that a copy has caught up and switched over.
 func (p *pace) switched() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.late = 0
 }
 
-// copyRows is how many rows the next step of a copy may take. Those that catch up read each from a block of its own, maybe from the disk,
-// while the log waits: they take fewer, unless they have stalled often.
+// copyRows returns the row limit for the next copy step. Catch-up steps read each row from a different block,
+// possibly from disk, while the log waits. They therefore get a lower limit, unless they have stalled repeatedly.
 func (p *pace) copyRows() uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -54,8 +60,8 @@ func (p *pace) copyRows() uint32 {
 	return stepRows
 }
 
-// took notes how long a step has taken, and how it has left its copy, and returns how long to wait for the next one. Groups that move side by side
-// wait for each other.
+// pauseAfter records the duration of a step and the resulting state of its copy, and returns how long to wait
+// before the next step. The pauses of concurrently moving placement groups add up.
 func (p *pace) took(step time.Duration, state command.CopyState, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

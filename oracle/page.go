@@ -8,33 +8,32 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// The directory keeps the entries of neighbouring ids in one key: a page has those that differ
-// in the last four bits. Rows that are inserted together, or one after the other, have
-// neighbouring keys as a rule, and a key costs the store as much whatever is in it. What such
-// entries have in common, who placed them there, and when, is written once.
+// The directory stores the entries of adjacent ids under one key. A page holds the ids that differ only in their
+// last four bits. Rows inserted together or consecutively usually have adjacent keys, and the store's cost per key
+// barely depends on the value. The origin and timestamp that entries share are written only once.
 //
-// A page is: the origins of its entries (uvarint, and four strings for each); which entries
-// there are (2 bytes); and the entries, ascending. An entry is a byte of flags, the partition,
-// and what is not as in the entry before.
+// An encoded page consists of the origins of its entries (a uvarint count and four strings per origin), a two-byte
+// occupancy bitmap, and the entries in ascending order. An entry consists of a flag byte, the partition, and the
+// fields that differ from the previous entry.
 
-// pageIDs is the number of ids of a page.
+// idsPerPage is the number of ids that one directory page covers.
 const pageIDs = 16
 
-// Flags of an entry.
+// Flags of an encoded directory entry.
 const (
-	entryKnown  = 1 << iota // it is known how it came there
-	entryPast               // older places are kept beside the directory
+	entryKnown  = 1 << iota // the entry has a placement record (time and origin)
+	entryPast               // earlier placements are stored under a separate key
 	entryPinned             // the object is pinned
-	entryMoved              // from and to follow; without it it was created where it lives
-	entryAlike              // version, time and origin are those of the entry before
+	entryMoved              // from and to follow; unset if the object was created in place
+	entryAlike              // version, time and origin equal those of the previous entry
 )
 
-// page holds the entries of neighbouring ids; zero where there is none.
+// directoryPage holds the directory entries of adjacent ids. Ids without an entry have a zero value.
 type page struct {
 	entries [pageIDs]residence
 }
 
-// has returns a bit for each entry.
+// occupancy returns a bitmap of the ids in the page that have an entry.
 func (p *page) has() (bits uint16) {
 	for at := range p.entries {
 		if !p.entries[at].IsZero() {
@@ -44,8 +43,8 @@ func (p *page) has() (bits uint16) {
 	return bits
 }
 
-// pageOf appends the key of the page that an id is in, and says which entry it is. An id
-// without a key is in a page of its own.
+// pageOf appends the storage key of the page that contains id, and returns the id's index in the page. An id with
+// an empty primary key has a page to itself.
 func pageOf(dst []byte, id object.ID) (key []byte, at int) {
 	dst = append(append(dst, keyDirectory), id...)
 	if len(id) <= tableBytes {
@@ -57,10 +56,10 @@ func pageOf(dst []byte, id object.ID) (key []byte, at int) {
 	return dst, at
 }
 
-// tableBytes is the length of the table's number at the beginning of an id.
+// tableBytes is the length of the table id prefix of an object id.
 const tableBytes = 4
 
-// idAt is the inverse of pageOf; the key comes without keyDirectory.
+// idAt is the inverse of pageOf. key must not include the keyDirectory prefix.
 func idAt(key []byte, at int) object.ID {
 	if len(key) <= tableBytes {
 		return object.ID(key)
@@ -107,7 +106,8 @@ func (p *page) append(dst []byte) []byte {
 	return dst
 }
 
-// append encodes an entry of a page, whose origin has the given number.
+// append encodes a directory entry relative to the previous entry, before. origin is an index into the page's list
+// of origins.
 func (r *residence) append(dst []byte, before *residence, origin int) []byte {
 	alike := before != nil && r.Version == before.Version && r.known == before.known &&
 		(!r.known || toMicro(r.newest.At) == toMicro(before.newest.At) && r.newest.Origin == before.newest.Origin)
@@ -137,7 +137,7 @@ func (r *residence) append(dst []byte, before *residence, origin int) []byte {
 	return dst
 }
 
-// decode reads a page; empty bytes are an empty one.
+// decode decodes a page. Empty input yields an empty page.
 func (p *page) decode(b []byte) error {
 	*p = page{}
 	if len(b) == 0 {
@@ -176,7 +176,8 @@ func (p *page) decode(b []byte) error {
 	return nil
 }
 
-// placeIn reads the location of one entry of an encoded page; zero where there is none.
+// locationInPage decodes only the location at index at of an encoded page. It returns a zero location if there is
+// no entry.
 func placeIn(b []byte, at int) (object.Location, error) {
 	d := decoder{b: b}
 	for range 4 * d.count() {
@@ -193,7 +194,7 @@ func placeIn(b []byte, at int) (object.Location, error) {
 	return one.location, d.err
 }
 
-// rawEntry is an entry as a page has it, with the number of its origin.
+// rawPageEntry is a decoded directory entry whose origin is still an index into the page's list of origins.
 type rawEntry struct {
 	flags    byte
 	location object.Location
@@ -202,7 +203,7 @@ type rawEntry struct {
 	origin   uint64
 }
 
-// entry reads the next entry of a page. one is the one before; zero at first.
+// entry decodes the next entry of a page into one, which must hold the previous entry or be zero for the first.
 func (d *decoder) entry(one *rawEntry) {
 	known := one.flags & entryKnown
 	one.flags = d.byte()
@@ -218,6 +219,6 @@ func (d *decoder) entry(one *rawEntry) {
 			one.at, one.origin = d.varint(), d.uvarint()
 		}
 	case one.flags&entryKnown != known:
-		d.fail() // there is not so much in the one before
+		d.fail() // the previous entry does not have the same fields
 	}
 }

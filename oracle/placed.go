@@ -9,20 +9,20 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Bounds of the history of an object's places.
+// Limits on an object's placement history.
 const (
-	maxOriginText = 200 // bytes of each text of an origin; what is longer is cut
-	maxPast       = 16  // places that are kept beside the newest one
+	maxOriginText = 200 // bytes per string of an origin; longer strings are truncated
+	maxPast       = 16  // placements kept in addition to the current one
 )
 
-// residence is a directory entry: where an object lives, and how it came there.
+// directoryEntry records the location of an object and how the object got there.
 type residence struct {
 	object.Location
-	// known says that newest is; it is not of entries of before it was kept, and of objects
-	// that were given entries because their table is not static any more.
+	// hasPlacement means that newest is valid. It is false for entries written before placements were recorded, and
+	// for entries backfilled when a table stopped being static.
 	known  bool
-	newest catalog.Placed // its Pinned is the entry's
-	past   bool           // older places are kept beside the entry
+	newest catalog.Placed // the current placement; also holds the pin flag
+	past   bool           // earlier placements are stored under keyPlacementHistory
 }
 
 func (r *residence) pinned() bool { return r.known && r.newest.Pinned }
@@ -46,7 +46,7 @@ func (d *decoder) placed() catalog.Placed {
 	return p
 }
 
-// appendPast encodes places, oldest first.
+// appendPlacements encodes a list of placement records.
 func appendPast(dst []byte, past []catalog.Placed) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(past)))
 	for i := range past {
@@ -64,7 +64,7 @@ func decodePast(b []byte) ([]catalog.Placed, error) {
 	return past, d.end()
 }
 
-// toMicro and fromMicro give a time as it is kept: Unix microseconds, 0 for the zero time.
+// toMicro converts a time to its stored form: Unix microseconds, or 0 for the zero time. fromMicro is the inverse.
 func toMicro(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -79,12 +79,12 @@ func fromMicro(at int64) time.Time {
 	return time.UnixMicro(at).UTC()
 }
 
-// textsOf lists the texts of an origin in the order of their encoding.
+// originStrings returns pointers to the string fields of an origin, in encoding order.
 func textsOf(o *catalog.Origin) [4]*string {
 	return [4]*string{&o.User, &o.Policy, &o.Version, &o.Reason}
 }
 
-// bounded cuts a text of an origin, between two characters.
+// truncateOriginText truncates s to maxOriginText bytes at a character boundary.
 func bounded(s string) string {
 	if len(s) <= maxOriginText {
 		return s
@@ -96,12 +96,12 @@ func bounded(s string) string {
 	return s[:n]
 }
 
-// texts encodes texts that repeat: a number names one that was before, from 1 on; 0 says
-// that a new one follows.
+// stringDictEncoder encodes strings with dictionary compression. A positive number refers to an earlier string,
+// counting from 1. A 0 is followed by a new string.
 type texts struct {
 	numbers map[string]uint64
 	last    catalog.Origin
-	encoded [4]uint64 // numbers of last; 0: there is no last
+	encoded [4]uint64 // dictionary numbers of last's strings; 0 before the first origin
 }
 
 func (t *texts) append(dst []byte, s string) []byte {
@@ -136,7 +136,7 @@ func (t *texts) appendOrigin(dst []byte, o *catalog.Origin) []byte {
 	return dst
 }
 
-// textDecoder is the inverse of texts.
+// stringDictDecoder decodes the output of stringDictEncoder.
 type textDecoder struct {
 	*decoder
 	known []string
@@ -163,7 +163,7 @@ func (t *textDecoder) origin() (o catalog.Origin) {
 	return o
 }
 
-// appendWish encodes what moves mean to pins, and who wants them.
+// appendMoveOptions encodes the pin mode, the origin and the per-object reasons of a move.
 func appendWish(dst []byte, pin catalog.PinMode, o *catalog.Origin, reasons []string) []byte {
 	var t texts
 	dst = t.appendOrigin(append(dst, byte(pin)), o)
@@ -174,7 +174,7 @@ func appendWish(dst []byte, pin catalog.PinMode, o *catalog.Origin, reasons []st
 	return dst
 }
 
-// wish is the inverse of appendWish. There is no reason, or one for each of n.
+// moveOptions is the inverse of appendMoveOptions. The number of reasons must be 0 or n.
 func (d *decoder) wish(n int) (pin catalog.PinMode, o catalog.Origin, reasons []string) {
 	t := textDecoder{decoder: d}
 	pin, o = catalog.PinMode(d.byte()), t.origin()

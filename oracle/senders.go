@@ -8,21 +8,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// senderGone is how long the sender of a schema change may be silent before it counts as gone.
-// One that is there asks again each time after holdFor.
+// requesterTimeout is how long the requester of a schema change may be silent before it is considered gone. A live
+// requester polls once per longPollTimeout.
 const senderGone = 5 * holdFor
 
-// errSenderGone ends what is computed for a schema change whose sender does not wait any more.
-var errSenderGone = pgerror.New(pgerror.QueryCanceled, "canceling the schema change: its client does not wait for it any more")
+// errRequesterGone cancels the work for a schema change whose requester has stopped waiting.
+var errSenderGone = pgerror.New(pgerror.QueryCanceled, "canceling schema change because its client is no longer waiting")
 
-// senders knows whom this node has heard of, and when: who waits for schema changes. The zero
-// value is ready for use.
+// livenessTracker records when this node last heard from each schema change request or catalog transaction. The
+// zero value is ready for use.
 type senders[ID comparable] struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	heard map[ID]time.Time
 }
 
-// note says that a sender has asked for the outcome of its change.
+// recordContact records that id was heard from just now, and removes expired ids.
 func (s *senders[ID]) note(id ID) {
 	now := time.Now()
 	s.mu.Lock()
@@ -47,8 +47,8 @@ func (s *senders[ID]) silence(id ID, since time.Time) time.Duration {
 	return time.Since(since)
 }
 
-// wait returns a context that ends with errSenderGone when the sender of a change has gone. stop
-// is to be called when it is not needed any more.
+// watch returns a context that is cancelled with errRequesterGone when id has been silent for requesterTimeout. The
+// caller must call stop when it no longer needs the context.
 func (s *senders[ID]) wait(ctx context.Context, id ID) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

@@ -16,33 +16,33 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// holdFor is how long an answer may wait for something to end; then it says that
-// it has not, and the client asks again.
+// longPollTimeout is how long a handler waits for an operation to finish. It then replies that the operation is
+// pending, and the client asks again.
 const holdFor = time.Second
 
 // ServiceConfig configures the oracle's service on a node that holds a replica.
 type ServiceConfig struct {
 	Transport Transport
-	Logger    *slog.Logger // nil: discarded
-	// ParallelMoves bounds the batches of objects that move at once. Default: 8.
+	Logger    *slog.Logger // nil discards log output
+	// ParallelMoves limits the number of batches that move concurrently. Default: 8.
 	ParallelMoves int
-	// MoveBatch bounds the objects of one batch. Default: 512.
+	// MoveBatch limits the number of objects in one batch. Default: 512.
 	MoveBatch int
-	// MoveBytes is the size that a batch aims at. Default: 1 MiB.
+	// MoveBytes is the target size of a batch. Default: 1 MiB.
 	MoveBytes int
-	// FloorAfter is the number of ids that have left partitions after which these
-	// are told to forget. Default: 50000.
+	// FloorAfter is the number of ids that must leave partitions before the version floor is raised, which lets the
+	// partitions discard their records of those ids. Default: 50000.
 	FloorAfter uint64
-	// Sweep is how often a part of the directory is looked through for entries
-	// without objects; negative: never. Default: 1 minute.
+	// Sweep is the interval at which part of the directory is scanned for entries without objects. A negative value
+	// disables sweeping. Default: 1 minute.
 	Sweep time.Duration
-	// Heartbeat is how often a stream of updates says that it is alive. Default: 1 s.
+	// Heartbeat is the interval between heartbeats on an update stream. Default: 1 s.
 	Heartbeat time.Duration
 }
 
 func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	if c.Transport == nil {
-		return c, errors.New("oracle: a service needs a transport")
+		return c, errors.New("oracle: service requires a transport")
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -68,8 +68,8 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 	return c, nil
 }
 
-// Service answers for the oracle on a node that holds a replica of it, and, while
-// this replica leads, drives what the log intends.
+// Service serves the oracle's requests on a node that holds a replica. While that replica is the leader, it also
+// executes the moves and schema changes recorded in the log.
 type Service struct {
 	cfg        ServiceConfig
 	logger     *slog.Logger
@@ -81,7 +81,7 @@ type Service struct {
 	pace       pace
 	absent     absent
 	senders    senders[RequestID]
-	drafts     senders[object.TransactionID] // whose nodes are there
+	drafts     senders[object.TransactionID] // heartbeats of catalog transactions
 	fences     fenceWaits
 
 	ctx     context.Context
@@ -89,7 +89,7 @@ type Service struct {
 	running sync.WaitGroup
 
 	mu     sync.Mutex
-	active map[object.LocationVersion]bool // guarded by mu: batches that a driver works on
+	active map[object.LocationVersion]bool // guarded by mu; batches that the driver is working on
 	closed bool                            // guarded by mu
 }
 
@@ -120,8 +120,8 @@ func NewService(cfg ServiceConfig, machine *Machine, group Group, partitions Par
 	return s, nil
 }
 
-// Close stops the drivers and streams and waits for them. Calling it again is
-// harmless. The transport must not call the handlers any more.
+// Close stops the driver and the update streams and waits for them. It is idempotent. The transport must not call
+// the handlers afterwards.
 func (s *Service) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -130,7 +130,7 @@ func (s *Service) Close() {
 	s.running.Wait()
 }
 
-// enter counts a stream that Close has to wait for; false after Close.
+// trackStream registers a stream that Close must wait for. It returns false if the service is closed.
 func (s *Service) enter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +140,7 @@ func (s *Service) enter() bool {
 	return !s.closed
 }
 
-// propose has a command executed and returns its result.
+// propose replicates and applies a command, and returns its result.
 func (s *Service) propose(ctx context.Context, c logCommand) (any, error) {
 	return s.group.Propose(ctx, c.append(nil))
 }
@@ -167,8 +167,8 @@ func (s *Service) handleLocate(ctx context.Context, req []byte) ([]byte, error) 
 	return a.append(nil), nil
 }
 
-// restamp gives locations below the floor new versions: partitions refuse creates
-// that come with the old ones.
+// renewVersions assigns new versions to locations below the version floor, because partitions reject creates that
+// carry the old versions.
 func (s *Service) restamp(ctx context.Context, ids []object.ID, locations []object.Location) error {
 	floor := s.machine.floor()
 	var c assign
@@ -192,8 +192,8 @@ func (s *Service) restamp(ctx context.Context, ids []object.ID, locations []obje
 	return nil
 }
 
-// handleAssign waits, within bounds, for ids that are being moved or released, so
-// that its answers are the locations that stand after that.
+// handleAssign assigns locations. It waits up to longPollTimeout for ids that are being moved or released, so that
+// it can return their locations after the move or release.
 func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) {
 	items, err := decodeAssignRequest(req)
 	if err != nil {
@@ -234,8 +234,8 @@ func (s *Service) handleAssign(ctx context.Context, req []byte) ([]byte, error) 
 	}
 }
 
-// await waits for a change; done says that the time is over. Where the replica does not lead
-// any more that is an error: it would never hear of the end.
+// await waits for a state change or the deadline; done reports that the deadline has passed. It returns a NotLeader
+// error if the replica has lost leadership, because the replica might never see the awaited change.
 func (s *Service) await(ctx context.Context, changed <-chan struct{}, deadline <-chan time.Time) (done bool, err error) {
 	select {
 	case <-changed:
@@ -268,7 +268,7 @@ func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error
 	if err := d.end(); err != nil {
 		return nil, err
 	}
-	if c.count == 0 { // whether a block still stands
+	if c.count == 0 { // the node only checks that its block is still valid
 		var now taken
 		err := s.group.Read(ctx, func() error {
 			now = s.machine.standing(c.sequence, c.state)
@@ -284,11 +284,11 @@ func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error
 	return block.append(nil), nil
 }
 
-// askAgain is the answer to a call that could not wait longer.
+// askAgain is the reply to a catalog request whose long poll timed out.
 var askAgain = []byte{0}
 
-// handleCatalog answers with the catalog, or what has changed of it, if it is newer than what the caller has. It waits for
-// transactions that are being committed and change the catalog, unless the caller is one.
+// handleCatalog replies with a delta or the full catalog if the caller's version is out of date. It first waits for
+// any committing transaction that changes the catalog, unless the caller is itself committing and asks not to wait.
 func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error) {
 	d := decoder{b: req}
 	has, doubtful := d.uvarint(), len(d.b) > 0 && d.bool()
@@ -317,7 +317,8 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 	}
 }
 
-// handleInstalled waits, within bounds, until all partitions have the descriptors that were public when it was called.
+// handleInstalled waits up to longPollTimeout until all partitions have the descriptors that were published at the
+// time of the call.
 func (s *Service) handleInstalled(ctx context.Context, _ []byte) ([]byte, error) {
 	deadline := time.NewTimer(holdFor)
 	defer deadline.Stop()
@@ -363,7 +364,7 @@ func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, err
 	}
 }
 
-// handleMoves lists the moves under way and the last that have ended.
+// handleMoves returns the in-flight and recently finished moves.
 func (s *Service) handleMoves(ctx context.Context, _ []byte) ([]byte, error) {
 	var moves []catalog.Move
 	err := s.group.Read(ctx, func() error {
@@ -383,7 +384,7 @@ func (s *Service) handleMoves(ctx context.Context, _ []byte) ([]byte, error) {
 	return json.Marshal(moves)
 }
 
-// handleHistory returns the places of an object.
+// handleHistory returns the placement history of an object.
 func (s *Service) handleHistory(ctx context.Context, req []byte) ([]byte, error) {
 	var places []catalog.Placed
 	err := s.group.Read(ctx, func() (err error) {
@@ -396,7 +397,7 @@ func (s *Service) handleHistory(ctx context.Context, req []byte) ([]byte, error)
 	return appendPast(nil, places), nil
 }
 
-// handlePlaces returns where objects live, and since when.
+// handlePlaces returns the current placement record of each requested id.
 func (s *Service) handlePlaces(ctx context.Context, req []byte) ([]byte, error) {
 	d := decoder{b: req}
 	ids := d.ids()
@@ -417,7 +418,7 @@ func (s *Service) handlePlaces(ctx context.Context, req []byte) ([]byte, error) 
 	return appendPast(nil, places), nil
 }
 
-// handleSchema proposes a schema change, and waits within bounds until it is done.
+// handleSchema proposes a schema change and waits up to longPollTimeout for it to complete.
 func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) {
 	m := new(schemaRequest)
 	if err := format.Unmarshal(req, m); err != nil {

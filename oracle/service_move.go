@@ -12,31 +12,30 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// movePending is the result, between client and service, of an object whose move
-// goes on: ask again.
+// movePending is an internal result between Service and Client. It means that the object's move is still in
+// progress and the client must ask again.
 const movePending catalog.MoveResult = 255
 
-// moveWait is a request of moves that is being waited for.
+// pendingMoveRequest tracks the progress of a move request while its handler waits.
 type moveWait struct {
 	request *catalog.MoveRequest
 	results []catalog.MoveResult
-	todo    []int                            // indexes of ids that no batch moves yet
-	joined  map[object.LocationVersion][]int // indexes by batch
+	todo    []int                            // indexes of the ids that are not in a batch yet
+	joined  map[object.LocationVersion][]int // indexes of the ids in each in-flight batch
 }
 
-// handleMove intends the moves, all in one entry of the log, and waits within bounds
-// until they are finished. It may be asked again for what is pending: moves to the
-// same partition are one.
+// handleMove records the requested moves in one log entry and waits up to longPollTimeout for them to finish. The
+// client may repeat the request for pending ids, because a request joins an in-flight move to the same partition.
 func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	request, err := decodeMoveRequest(req)
 	if err != nil {
 		return nil, err
 	}
 	if len(request.IDs) > maxMoveObjects {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "more than %d objects are to be moved at once", maxMoveObjects)
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "cannot move more than %d objects at once", maxMoveObjects)
 	}
 	if !s.machine.hasPartition(request.To) {
-		// A node that has just started may not have its state yet: a leader's newest tells.
+		// A node that has just started may not have applied its log yet, so check again with a linearizable read.
 		err := s.group.Read(ctx, func() error {
 			if !s.machine.hasPartition(request.To) {
 				return errNoPartition(request.To)
@@ -78,8 +77,9 @@ func (s *Service) handleMove(ctx context.Context, req []byte) ([]byte, error) {
 	}
 }
 
-// giveUp has a policy come again for some of what could not be begun, which is named by its place in todo: a large group is
-// busy for minutes, and other moves of the policy would wait as long. It reports whether there was any.
+// skipBusy reports busy ids as Locked if a placement policy made the request, so that the policy retries them
+// later. A large placement group can be busy for minutes and would delay the policy's other moves. busy is called
+// with each index into todo. The result is true if any id was skipped.
 func (w *moveWait) giveUp(busy func(n int) bool) bool {
 	if !byPolicy(&w.request.Origin) {
 		return false
@@ -96,12 +96,12 @@ func (w *moveWait) giveUp(busy func(n int) bool) bool {
 	return len(w.todo) < len(todo)
 }
 
-// maxRequestBatches bounds the batches of one request and source, whatever the size of
-// their rows: what a departure has no room for follows.
+// maxRequestBatches limits the batches per request and source, regardless of row size. Objects that do not fit into
+// a departure continue in a follow-up batch.
 const maxRequestBatches = 64
 
-// intend logs the moves of what is to do: all of it, or nothing while something of it
-// is busy. A policy's request goes on without what is on its way already.
+// proposeMoves logs the moves of all ids in w.todo, or of none if any id is busy. A placement policy's request
+// instead proceeds without the ids that are already in another batch.
 func (s *Service) intend(ctx context.Context, w *moveWait) error {
 	if len(w.todo) == 0 {
 		return nil
@@ -148,7 +148,7 @@ func (s *Service) intend(ctx context.Context, w *moveWait) error {
 	return nil
 }
 
-// handleCancelMoves has groups stay that have not left yet.
+// handleCancelMoves cancels the moves of placement groups that have not left their source yet.
 func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, error) {
 	request, err := decodeMoveRequest(req)
 	if err == nil {
@@ -157,9 +157,8 @@ func (s *Service) handleCancelMoves(ctx context.Context, req []byte) ([]byte, er
 	return nil, err
 }
 
-// verify has the homes of ids that were given an entry by a pin asked whether there are
-// such objects; the entries of those that are not go again. What it cannot do now, the
-// sweep does some day.
+// verifyPinnedIDs starts a release for the ids whose directory entry was just created by a pin. The release removes
+// the entries of ids that have no object. If it fails, the sweeper eventually removes them.
 func (s *Service) verify(ctx context.Context, ids []object.ID, answers []intent) {
 	var c beginReleases
 	for n := range answers {
@@ -171,12 +170,13 @@ func (s *Service) verify(ctx context.Context, ids []object.ID, answers []intent)
 		return
 	}
 	if _, err := s.propose(ctx, &c); err != nil {
-		s.logger.Debug("pinned objects are not verified", "count", len(c.ids), "error", err)
+		s.logger.Debug("could not verify that pinned objects exist", "count", len(c.ids), "error", err)
 	}
 }
 
-// pay takes the moves of a request from the budgets of their tables, in order, as far as
-// there is room; all where no budget is meant. What is there already need not be paid for.
+// chargeBudgets charges the moves of a request to their tables' budgets, in order, and stops at the first exhausted
+// budget. It returns one charge per accepted id. Moves are free if no placement policy initiated them or if the
+// object is already at the destination.
 func (s *Service) pay(m *catalog.MoveRequest) ([]payment, error) {
 	paid := make([]payment, len(m.IDs))
 	if !byPolicy(&m.Origin) {
@@ -203,12 +203,12 @@ func (s *Service) pay(m *catalog.MoveRequest) ([]payment, error) {
 	return paid, nil
 }
 
-// collect takes the outcomes of finished batches, and follows what they left to others.
-// A batch of which nothing is known any more is asked for anew.
+// collectOutcomes copies the outcomes of finished batches into w and tracks their follow-up batches. If the outcome
+// of a batch is no longer kept, its ids return to w.todo.
 func (m *Machine) collect(w *moveWait) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	// It ends: of batches that follow one another each comes after the last.
+	// The loop terminates because each follow-up batch is newer than its predecessor.
 	for moves := slices.Collect(maps.Keys(w.joined)); len(moves) > 0; moves = moves[1:] {
 		move := moves[0]
 		indexes := w.joined[move]
@@ -224,16 +224,16 @@ func (m *Machine) collect(w *moveWait) {
 		w.take(f, indexes)
 		moves = append(moves, f.next)
 	}
-	slices.Sort(w.todo) // in the order of the request
+	slices.Sort(w.todo) // restore request order
 }
 
-// take notes what became of objects in a finished batch.
+// recordOutcomes records the outcomes of a finished batch for the ids at the given indexes.
 func (w *moveWait) take(f *finishedMove, indexes []int) {
 	fates := make(map[object.ID]fate, len(f.ids))
 	for i, id := range f.ids {
 		fates[id] = f.fates[i]
 	}
-	goesOn := byPolicy(&w.request.Origin) && slices.Contains(f.fates, copying) // what follows waits for the copy
+	goesOn := byPolicy(&w.request.Origin) && slices.Contains(f.fates, copying) // a policy does not wait for a copy, or for ids queued behind it
 	for _, i := range indexes {
 		fate := fates[w.request.IDs[i]]
 		if goesOn && (fate == copying || fate == follows) {
@@ -257,8 +257,8 @@ func (w *moveWait) take(f *finishedMove, indexes []int) {
 	}
 }
 
-// outcome says what became of the objects of a finished batch; nil where it is
-// not known any more. The caller holds mu.
+// outcome returns the per-object outcomes of a finished batch, or nil if they are no longer kept. The caller must
+// hold mu.
 func (m *Machine) outcome(move object.LocationVersion) *finishedMove {
 	for _, f := range m.finished {
 		if f.move == move {
@@ -268,8 +268,7 @@ func (m *Machine) outcome(move object.LocationVersion) *finishedMove {
 	return nil
 }
 
-// rowSizes remembers how large the rows of tables are, so that batches of moves
-// come out near the size that they aim at.
+// rowSizes tracks the row sizes of tables, so that move batches come close to their target size.
 type rowSizes struct {
 	mu     sync.Mutex
 	tables map[object.TableID]rowSize // guarded by mu
@@ -279,11 +278,10 @@ type rowSize struct {
 	average, largest float64
 }
 
-// firstBatch is the number of objects that move together while nothing is known
-// of their size.
+// initialBatchSize is the number of objects per batch while a table's row size is unknown.
 const firstBatch = 16
 
-// maxSizes bounds the tables that sizes are remembered of.
+// maxTrackedTables limits the number of tables for which row sizes and move budgets are kept.
 const maxSizes = 1024
 
 func (r *rowSizes) batch(table object.TableID, most, bytes int) int {
@@ -297,14 +295,14 @@ func (r *rowSizes) batch(table object.TableID, most, bytes int) int {
 	return max(1, min(most, int(n)))
 }
 
-// average returns the average size of the rows of a table; 0 while it is not known.
+// average returns the average row size of a table, or 0 if it is unknown.
 func (r *rowSizes) average(table object.TableID) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return int64(r.tables[table].average)
 }
 
-// observe notes the rows of a batch.
+// observe updates a table's row size estimates from the rows of a batch.
 func (r *rowSizes) observe(table object.TableID, rows [][]byte) {
 	total, largest := 0, 0
 	for _, row := range rows {

@@ -11,25 +11,27 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// All roles share the room that the catalog has. One that is no superuser has a part of it at most, so that none can leave the
-// others without. The leader looks at that before it proposes a change: changes that are made at once may exceed it by their own.
+// All roles share the catalog's capacity. Each non-superuser has a quota, so that no role can exhaust the catalog
+// for the others. The leader checks quotas before it proposes a change, so concurrent changes may together exceed a
+// quota.
 
 const (
-	// maxCatalogBytes bounds the stored descriptions, which every node keeps in memory.
+	// maxCatalogBytes limits the total size of the stored descriptors, which every node keeps in memory.
 	maxCatalogBytes = 128 << 20
-	// maxFencedBytes bounds the descriptions of tables that are dropped or held at once. Of those that are truncated, or
-	// that new foreign keys refer to, one entry of the log writes new ones: maxPublishedBytes bounds them.
+	// maxFencedBytes limits the descriptor size of the tables that one request drops or claims. The lower
+	// maxPublishedBytes applies to truncated tables and to tables referenced by new foreign keys, because one log
+	// entry rewrites their descriptors.
 	maxFencedBytes = 4 << 20
-	// maxDroppedSequences go with the tables of one statement, maxRestartedSequences begin anew, and maxNewSequences are made for
-	// the columns of one table: each takes an entry of the log some 15 ms.
+	// These constants limit the sequences that one statement drops with its tables, restarts, or creates for the
+	// columns of a table. At each limit, the log entry takes about 15 ms to apply.
 	maxDroppedSequences   = 6000
 	maxRestartedSequences = 2000
 	maxNewSequences       = 250
-	// defaultShare is what a role has where catalog.ShareSetting says nothing, in percent.
+	// defaultQuotaPercent is a role's quota if catalog.ShareSetting is not set.
 	defaultShare = 50
 )
 
-// holdings are what a role has of the catalog's room, by what it is.
+// catalogUsage is the amount of catalog capacity that a role uses, by kind of resource.
 type holdings [holdingKinds]int
 
 const (
@@ -49,12 +51,13 @@ var holdingNames = [holdingKinds]struct {
 	heldTables:      {maxTables, "tables and views"},
 	heldDefinitions: {maxDefinitions, "sequences and types"},
 	heldSchemas:     {maxSchemas, "schemas"},
-	heldBytes:       {maxCatalogBytes, "bytes of descriptions"},
+	heldBytes:       {maxCatalogBytes, "bytes of descriptors"},
 	heldSettings:    {catalog.MaxSettings, "settings"},
 	heldDrafts:      {maxDrafts, "transactions that change the schema"},
 }
 
-// described notes what the stored description of a table or definition takes; 0: it is gone.
+// setDescriptorSize records the stored size of a table descriptor or definition. A size of 0 means that it was
+// removed.
 func (s *state) described(id object.OID, bytes int) {
 	if bytes == 0 {
 		delete(s.sizes, id)
@@ -63,7 +66,7 @@ func (s *state) described(id object.OID, bytes int) {
 	s.sizes[id] = bytes
 }
 
-// holdings are what a role has.
+// usageOf returns the catalog capacity that a role currently uses.
 func (s *state) holdings(role object.RoleID) (h holdings) {
 	for id, e := range s.entries {
 		if e.Owner == role {
@@ -83,7 +86,8 @@ func (s *state) holdings(role object.RoleID) (h holdings) {
 	return h
 }
 
-// add adds what an entry is about, sign times.
+// add adds (sign 1) or subtracts (sign -1) the usage of the catalog object that e belongs to. described is the size
+// of the object's descriptor.
 func (h *holdings) add(e *catalog.Entry, described, sign int) {
 	switch e.Class {
 	case catalog.TableClass:
@@ -92,14 +96,14 @@ func (h *holdings) add(e *catalog.Entry, described, sign int) {
 		h[heldDefinitions] += sign
 	case catalog.DatabaseClass:
 		h[heldDefinitions] += sign
-		h[heldSchemas] += sign // public, which pg_database_owner owns
+		h[heldSchemas] += sign // the public schema, which pg_database_owner owns
 	case catalog.SchemaClass:
 		h[heldSchemas] += sign
 	}
 	h[heldBytes] += sign * (described + entryBytes(e))
 }
 
-// entryBytes is about what an entry takes.
+// entryBytes returns the approximate size of a catalog entry.
 func entryBytes(e *catalog.Entry) int {
 	const entry, grant = 100, 50
 	n := entry + grant*len(e.ACL)
@@ -112,7 +116,8 @@ func entryBytes(e *catalog.Entry) int {
 	return n
 }
 
-// payer is the role whose share a setting is of: that of the role that it is for, or else of the database's owner.
+// chargedRole returns the role whose quota a setting counts against: the role that it applies to, or else the
+// database's owner.
 func (s *state) payer(set *catalog.Setting) object.RoleID {
 	if set.Role != 0 {
 		return set.Role
@@ -125,13 +130,13 @@ func (s *state) payer(set *catalog.Setting) object.RoleID {
 	return s.ownerOf(catalog.Database)
 }
 
-// share returns what part a role has of the room, in percent; all is a superuser's.
+// quotaPercent returns the percentage of the catalog's capacity that a role may use. It is 100 for a superuser.
 func (s *state) share(role *catalog.Role) int {
 	if role.Superuser {
 		return 100
 	}
 	share := defaultShare
-	for _, set := range s.settings { // what is said of all roles comes first
+	for _, set := range s.settings { // settings for all roles come first, so the role's own overrides them
 		if set.Name == catalog.ShareSetting && set.Database == "" && (set.Role == 0 || set.Role == role.ID) {
 			if n, err := strconv.Atoi(set.Value); err == nil {
 				share = n
@@ -141,11 +146,11 @@ func (s *state) share(role *catalog.Role) int {
 	return share
 }
 
-// growth is what a change would add to what roles have.
+// usageDelta accumulates how much a schema change would add to each role's catalog usage.
 type growth struct {
 	*state
 	of map[object.RoleID]*holdings
-	// entries are those that are new, or change hands.
+	// entries holds the catalog entries that the change creates or replaces, possibly with a new owner.
 	entries map[object.OID]*catalog.Entry
 }
 
@@ -159,7 +164,7 @@ func (g *growth) holdings(role object.RoleID) *holdings {
 	return g.of[role]
 }
 
-// entry takes in an entry that is new, or replaces another.
+// addEntry accounts for a new or replaced catalog entry.
 func (g *growth) entry(e *catalog.Entry) {
 	if old := g.state.entries[e.OID]; old != nil {
 		g.holdings(old.Owner).add(old, g.sizes[e.OID], -1)
@@ -168,7 +173,7 @@ func (g *growth) entry(e *catalog.Entry) {
 	g.entries[e.OID] = e
 }
 
-// describe takes in a new description of something.
+// addDescriptor accounts for a new or replaced descriptor of a table or definition.
 func (g *growth) describe(id object.OID, description any) {
 	owner := g.ownerOf(id)
 	if e := g.entries[id]; e != nil {
@@ -182,7 +187,7 @@ func size(description any) int {
 	return len(text)
 }
 
-// newSequences counts the sequences that come with the columns of a table.
+// newSequences counts the sequences that must be created for a table's new serial columns.
 func newSequences(t *catalog.Table) (n int) {
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Serial && c.Sequence == 0 {
@@ -192,7 +197,7 @@ func newSequences(t *catalog.Table) (n int) {
 	return n
 }
 
-// change takes in what a request changes.
+// addRequest accounts for all changes of a request.
 func (g *growth) change(m *schemaRequest) {
 	switch {
 	case m.Create != nil:
@@ -260,7 +265,8 @@ func (g *growth) delta(d *delta) {
 	}
 }
 
-// refuse returns why there is no room for a change; nil if there is. 53400 tells of a role's share, and 54000 of what there is for all.
+// checkCatalogLimits returns an error if a change exceeds a limit, and nil otherwise. The error is 53400 for a
+// role's quota and 54000 for a cluster-wide limit.
 func (m *Machine) refuse(r *schemaRequest) *pgerror.Error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -288,14 +294,14 @@ func (m *Machine) refuse(r *schemaRequest) *pgerror.Error {
 func errShare(role *catalog.Role, kind, most, share int) *pgerror.Error {
 	room := &holdingNames[kind]
 	if role.Superuser {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the catalog has room for %d %s", room.most, room.what)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", room.most, room.what)
 	}
-	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" can have no more than %d %s", role.Name, most, room.what).
-		WithDetail("These are %d %% of what there is room for in the whole cluster.", share).
-		WithHint("A superuser can change its share: ALTER ROLE ... SET %s = %d.", catalog.ShareSetting, min(share+25, 100))
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, most, room.what).
+		WithDetail("The role's quota is %d%% of the cluster-wide limit.", share).
+		WithHint("A superuser can raise the quota with ALTER ROLE ... SET %s = %d.", catalog.ShareSetting, min(share+25, 100))
 }
 
-// newParents are the other tables that new foreign keys of a table refer to.
+// newParents returns the other tables that the new foreign keys of d reference.
 func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 	named := map[object.OID]bool{0: true, d.OID: true}
 	for i := range d.ForeignKeys {
@@ -306,7 +312,8 @@ func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
 	return refs
 }
 
-// refuseFenced refuses to take away, to hold, or to refer to more than one entry of the log has time to write.
+// checkFencedBytes rejects a request that drops, truncates, claims or references more descriptor bytes than one log
+// entry can write quickly.
 func (s *state) refuseFenced(r *schemaRequest) *pgerror.Error {
 	var refs []catalog.TableRef
 	most := maxFencedBytes
@@ -331,12 +338,13 @@ func (s *state) refuseFenced(r *schemaRequest) *pgerror.Error {
 	if bytes <= most || len(refs) == 1 {
 		return nil
 	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d tables with %d bytes of descriptions", len(refs), bytes).
-		WithDetail("This one can change tables with %d bytes, those of a thousand of usual size or more.", most).
-		WithHint("Use several statements, each for some of the tables.")
+	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d tables with %d bytes of descriptors", len(refs), bytes).
+		WithDetail("This statement can change at most %d bytes of descriptors, which is enough for a thousand or more typical tables.", most).
+		WithHint("Split the tables across several statements.")
 }
 
-// refuseSequences refuses to make, to restart or to drop more sequences with tables than one entry of the log has time for.
+// checkSequenceCount rejects a request that creates, restarts or drops more table-owned sequences than one log
+// entry can handle quickly.
 func (s *state) refuseSequences(r *schemaRequest) *pgerror.Error {
 	var n, most int
 	switch {
@@ -344,7 +352,7 @@ func (s *state) refuseSequences(r *schemaRequest) *pgerror.Error {
 		n, most = newSequences(r.Create.Table), maxNewSequences
 	case r.Alter != nil:
 		n, most = newSequences(r.Alter.Table), maxNewSequences
-	case r.Drop != nil && len(r.Drop.Tables) > 1: // a single table can always go
+	case r.Drop != nil && len(r.Drop.Tables) > 1: // a single table can always be dropped
 		n, most = s.ownedSequences(r.Drop.Tables), maxDroppedSequences
 	case r.Truncate != nil && r.Truncate.RestartIdentity:
 		n, most = s.ownedSequences(r.Truncate.Tables), maxRestartedSequences
@@ -352,8 +360,8 @@ func (s *state) refuseSequences(r *schemaRequest) *pgerror.Error {
 	if n <= most {
 		return nil
 	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes too much of the schema: %d sequences", n).
-		WithDetail("This one can change %d.", most).WithHint("Use several statements.")
+	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d sequences", n).
+		WithDetail("This statement can change at most %d sequences.", most).WithHint("Use several statements.")
 }
 
 func (s *state) ownedSequences(refs []catalog.TableRef) (n int) {

@@ -11,61 +11,62 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Keys of the oracle's space begin with one byte that says what they hold. They
-// are on disk: append only.
+// Each key in the oracle's storage space starts with one of these prefix bytes. They are stored on disk, so
+// existing values must not change.
 const (
-	keyCounters   = 'k' // counters
+	keyCounters   = 'k' // the counters struct
 	keyCluster    = 'c' // partitions and slots
 	keyTable      = 't' // table id -> descriptor
-	keySequence   = 'n' // state of a sequence -> what it has given out
-	keyDirectory  = 'd' // the first object id of a page -> page
-	keyBusy       = 'v' // object id -> the batch that it is part of
-	keyBatch      = 'm' // move -> batch
-	keyHistory    = 'h' // move -> what became of it
-	keyJob        = 'j' // job -> schema change
-	keyRequest    = 'r' // sequence -> request and its outcome
-	keyPolicy     = 'y' // name -> policy that is a program
+	keySequence   = 'n' // sequence state OID -> sequenceState
+	keyDirectory  = 'd' // first object id of a page -> directory page
+	keyBusy       = 'v' // object id -> version of the batch that contains it
+	keyBatch      = 'm' // move version -> batch
+	keyHistory    = 'h' // move version -> summary of the finished move
+	keyJob        = 'j' // job id -> schema change job
+	keyRequest    = 'r' // request number -> request and its outcome
+	keyPolicy     = 'y' // name -> plugin placement policy
 	keyRole       = 'u' // id -> role
 	keySettings   = 'g' // all settings of roles and databases
-	keyPast       = 'p' // object id -> its places before the newest one
-	keyEntry      = 'e' // oid -> entry of the catalog
+	keyPast       = 'p' // object id -> earlier placements
+	keyEntry      = 'e' // oid -> catalog entry
 	keySchema     = 's' // oid -> schema
-	keyDraft      = 'x' // number -> what a transaction that changes the catalog has claimed
+	keyDraft      = 'x' // number -> claims of a catalog transaction
 	keyDefinition = 'f' // oid -> definition
-	keyStanding   = 'w' // table id -> in what its descriptor differs from the stored one
+	keyStanding   = 'w' // table id -> version and fence, overriding the stored descriptor
 )
 
-// Bounds of what the oracle's state holds beside the directory.
+// Limits on the oracle's state, other than the directory.
 const (
 	maxPartitions     = object.Slots
 	maxTables         = 10000
 	maxPolicies       = 1000
 	maxRoles          = 10000
-	maxBatches        = 256  // moves and releases under way, beyond which nothing is begun
-	maxSettling       = 1024 // finished moves whose source has not been told; the same
+	maxBatches        = 256  // in-flight move and release batches; no more are started at this limit
+	maxSettling       = 1024 // finished batches awaiting source cleanup; no more are started at this limit
 	maxBatchObjects   = 4096
 	maxJobs           = 64
 	maxHistory        = 1000 // finished moves that ssmr.moves shows
-	maxRequests       = 1000 // outcomes of schema changes that are remembered
+	maxRequests       = 1000 // remembered outcomes of schema change requests
 	maxSequenceBlock  = 1 << 20
-	maxRequestObjects = 1 << 14 // ids of one log command
-	maxMoveObjects    = 1 << 12 // ids of one request of moves, which is begun as a whole
+	maxRequestObjects = 1 << 14 // ids in one log command
+	maxMoveObjects    = 1 << 12 // ids in one move request, which starts atomically
 )
 
-// counters are the state's numbers.
+// counters holds the scalar fields of the oracle's state, which are stored under one key.
 type counters struct {
-	// Clock is the last version that was given out. It is the index of a log entry
-	// or, where one entry gives out several, a number that follows.
+	// Clock is the oracle's logical clock: the last version that was issued. It is the index of a log entry, or a
+	// higher number if log entries needed several versions.
 	Clock uint64
-	// Floor: partitions may have forgotten what happened to ids below it.
+	// Floor is the version floor. Partitions may have discarded their records of ids that left them before this
+	// version.
 	Floor object.LocationVersion
-	// Forgettable counts ids that have left a partition since the floor was raised.
+	// Forgettable counts the ids that have left a partition since the version floor was last raised.
 	Forgettable uint64
 	NextOID     object.OID
 	NextRequest uint64
-	// Catalog is the clock of the last change of the catalog.
+	// Catalog is the catalog version: the value of Clock at the last catalog change.
 	Catalog uint64
-	// Initialised says that the cluster has its partitions and slots.
+	// Initialised is true once the cluster's partitions and slots are registered.
 	Initialised bool
 }
 
@@ -87,32 +88,33 @@ func decodeCounters(b []byte) (counters, error) {
 	return c, d.end()
 }
 
-// batch is a move or release under way: ids that leave one partition together.
+// moveBatch is an in-flight move or release of ids that leave one partition together.
 type batch struct {
 	move    object.LocationVersion
 	release bool
-	done    bool // arrived; the source has to be told that it may forget
+	done    bool // the objects have arrived; the source still has to clean up
 	table   object.TableID
 	from    object.PartitionID
 	to      object.PartitionID // 0 for a release
-	ids     []object.ID        // none once done
-	started int64              // Unix microseconds, for people
+	ids     []object.ID        // nil once the batch is done
+	started int64              // Unix microseconds, for display
 	pin     catalog.PinMode
 	origin  catalog.Origin
-	reasons []string // of each of ids; nil: that of origin. None once done.
+	reasons []string // one per id; nil if origin's reason applies or the batch is done
 	step    groupStep
 }
 
-// groupStep says what a batch does with groups that are too large to be moved at once. On disk: append only.
+// groupMoveStep is the action that a batch performs on placement groups that are too large to move in one step. The
+// values are stored on disk, so add new ones only at the end.
 type groupStep byte
 
 const (
-	moveStep    groupStep = iota // moves what can be moved, and begins or ends a copy
-	discardStep                  // they live in to: copies of them are discarded, which from has
-	copyStep                     // copies only
+	moveStep    groupStep = iota // moves objects, and starts or switches over a copy
+	discardStep                  // discards the copy at the source; the groups are live at the destination
+	copyStep                     // only copies rows
 )
 
-// state is that of a batch which is not finished.
+// state returns the user-visible state of an unfinished batch with this step.
 func (s groupStep) state() catalog.MoveState {
 	switch s {
 	case copyStep:
@@ -123,7 +125,7 @@ func (s groupStep) state() catalog.MoveState {
 	return catalog.MovePending
 }
 
-// originOf is who moves an id of the batch, and why.
+// originOf returns the requester and the reason for moving the batch's ith id.
 func (b *batch) originOf(i int) catalog.Origin {
 	o := b.origin
 	if b.reasons != nil {
@@ -132,37 +134,37 @@ func (b *batch) originOf(i int) catalog.Origin {
 	return o
 }
 
-// state is what the oracle keeps in memory of its space: all but the directory.
-// Apply alone changes it, under Machine.mu.
+// state is the in-memory part of the oracle's state, which is everything except the directory. Only Apply changes
+// it, under Machine.mu.
 type state struct {
 	counters
-	partitions  []catalog.Partition // replaced, never changed
-	slots       []object.Location   // replaced, never changed
-	policies    []catalog.Policy    // ascending by name; replaced, never changed
-	roles       []catalog.Role      // ascending by name; replaced, never changed
-	settings    []catalog.Setting   // of roles and databases; replaced, never changed
-	schemas     []catalog.Schema    // ascending by name; replaced, never changed
+	partitions  []catalog.Partition // copy-on-write
+	slots       []object.Location   // copy-on-write
+	policies    []catalog.Policy    // sorted by name; copy-on-write
+	roles       []catalog.Role      // sorted by name; copy-on-write
+	settings    []catalog.Setting   // role and database settings; copy-on-write
+	schemas     []catalog.Schema    // sorted by name; copy-on-write
 	entries     map[object.OID]*catalog.Entry
 	tables      map[object.TableID]*catalog.Table
-	numbers     map[object.OID]object.TableID     // of tables
-	groups      map[object.TableID]*catalog.Table // of tables; replaced, never changed
-	regrouped   bool                              // see regroup
-	names       map[catalog.Name]object.TableID   // of all tables, and of pending renames
+	numbers     map[object.OID]object.TableID
+	groups      map[object.TableID]*catalog.Table // derived from tables; copy-on-write
+	regrouped   bool                              // placementGroups must be rebuilt; see invalidateGroups
+	names       map[catalog.Name]object.TableID   // names of all tables, and the new names of pending renames
 	definitions map[object.OID]*catalog.Definition
-	defined     map[catalog.Name]object.OID // of all definitions
-	// sizes are those of the stored descriptions of tables and definitions, in bytes.
+	defined     map[catalog.Name]object.OID
+	// sizes holds the stored size in bytes of each table descriptor and definition.
 	sizes        map[object.OID]int
 	sequences    map[object.OID]sequence
 	batches      map[object.LocationVersion]*batch
-	unfinished   int            // batches that are not done
+	unfinished   int            // number of batches that are not done
 	history      []catalog.Move // oldest first
 	jobs         map[uint64]*job
 	requests     map[RequestID]*request
-	order        []*request // oldest first
+	order        []*request // the values of requests, oldest first
 	drafts       map[object.TransactionID]*claims
-	reservations map[catalog.Name]object.TransactionID // of names, by drafts
-	private      []privateOIDs                         // of all drafts, ascending
-	prepared     *claims                               // of the draft that is being committed; nil: none
+	reservations map[catalog.Name]object.TransactionID // names reserved by catalog transactions
+	private      []privateOIDs                         // OID ranges of all catalog transactions, ascending
+	prepared     *claims                               // the catalog transaction that is committing, or nil
 	vacant       map[object.TableID]*vacancies
 }
 
@@ -190,37 +192,39 @@ func newState() state {
 
 const firstOID = catalog.FirstOID
 
-// tx is one Apply: the state, and the batch that its changes go to.
+// applyContext is the context for applying one log entry: the state, and the storage batch that receives its
+// changes.
 type tx struct {
 	*state
-	b        *storage.Batch // nil: the state is not stored (see Draft)
+	b        *storage.Batch // nil if the state is not persisted (see CatalogTxn)
 	index    uint64
-	err      error  // of storage: the replica has to stop
-	buf      []byte // of key
+	err      error  // first storage error; the replica must stop
+	buf      []byte // scratch buffer for keys
 	value    []byte
-	page     *page  // of the directory; nil: none was opened yet
-	opened   []byte // its key; empty: none is open
-	dirty    bool   // it has changes that are not in b
+	page     *page  // the open directory page; nil until one is opened
+	opened   []byte // storage key of page; empty if no page is open
+	dirty    bool   // page has changes that are not yet written to b
 	updates  []Update
 	finished []*finishedMove
-	changed  bool // something that drivers or waiters look at has changed
-	catalog  bool // the catalog has changed
-	// voided is the holder of the blocks of sequences that the command has set, restarted or dropped; see sequence.holder.
+	changed  bool // the driver and waiting requests must be woken
+	catalog  bool // a new catalog version must be published
+	// voided identifies the caches whose sequence blocks the current command has invalidated by setting, restarting
+	// or dropping a sequence. See sequenceState.holder.
 	voided uint64
 
-	// One command may ask thousands of times for these, which are made when it first does.
-	owned     map[object.OID][]object.OID // see sequencesOf; nil: not made
-	roleAt    map[object.RoleID]int       // see role
-	firstRole *catalog.Role               // the first of the roles that roleAt is of
+	// The indexes below are built on first use, because one command may need thousands of lookups.
+	owned     map[object.OID][]object.OID // index for sequencesOf; nil until built
+	roleAt    map[object.RoleID]int       // index into roles by role id
+	firstRole *catalog.Role               // &roles[0] when roleAt was built; detects a replaced slice
 }
 
-// tick returns the next version.
+// tick advances the logical clock and returns the new version.
 func (t *tx) tick() uint64 {
 	t.Clock = t.upcoming()
 	return t.Clock
 }
 
-// upcoming is what tick will return.
+// peekTick returns the version that the next tick will return.
 func (t *tx) upcoming() uint64 { return max(t.Clock+1, t.index) }
 
 func (t *tx) fail(err error) {
@@ -248,7 +252,7 @@ func (t *tx) got(v []byte, found bool, err error) ([]byte, bool) {
 	return v, found
 }
 
-// set stores a value of what the state keeps in memory.
+// set writes a key to the storage batch. It does nothing if the state is not persisted.
 func (t *tx) set(key, value []byte) {
 	if t.b != nil {
 		t.b.Set(key, value)
@@ -261,7 +265,7 @@ func (t *tx) delete(key []byte) {
 	}
 }
 
-// setJSON stores a value, and returns how many bytes it takes; 0 where the state is not stored.
+// setJSON stores v as JSON and returns the encoded size, or 0 if the state is not persisted.
 func (t *tx) setJSON(key []byte, v any) int {
 	if t.b == nil {
 		return 0
@@ -275,8 +279,8 @@ func (t *tx) setJSON(key []byte, v any) int {
 	return len(text)
 }
 
-// open returns the page that an id is in, and which entry of it is the id's. It stays open
-// until another one is opened; what has changed is in the store when the command ends.
+// openPage returns the directory page that contains id, and the id's index in it. The page stays open until another
+// one is opened. Changes to it are written to the storage batch by the end of the command.
 func (t *tx) open(id object.ID) (p *page, at int) {
 	t.buf, at = pageOf(t.buf[:0], id)
 	if t.page == nil {
@@ -286,14 +290,14 @@ func (t *tx) open(id object.ID) (p *page, at int) {
 	}
 	t.savePage()
 	t.opened = append(t.opened[:0], t.buf...)
-	v, _ := t.got(t.b.Probe(nil, t.opened)) // new ids are asked for most
+	v, _ := t.got(t.b.Probe(nil, t.opened)) // most lookups are for new ids, which have no page
 	if err := t.page.decode(v); err != nil {
 		t.fail(err)
 	}
 	return t.page, at
 }
 
-// savePage writes the page that is open, if it has changed.
+// savePage writes the open directory page to the storage batch if it has changed.
 func (t *tx) savePage() {
 	switch {
 	case !t.dirty:
@@ -306,13 +310,13 @@ func (t *tx) savePage() {
 	t.dirty = false
 }
 
-// residence returns the directory's entry of an id; zero if there is none.
+// directoryEntry returns the directory entry of an id, or a zero entry if there is none.
 func (t *tx) residence(id object.ID) residence {
 	p, at := t.open(id)
 	return p.entries[at]
 }
 
-// entry returns where the directory says that an id lives; zero if it has no entry.
+// locationOf returns the location of an id from the directory, or a zero location if it has no entry.
 func (t *tx) entry(id object.ID) object.Location {
 	p, at := t.open(id)
 	return p.entries[at].Location
@@ -326,7 +330,7 @@ func (t *tx) setResidence(id object.ID, r *residence) {
 	}
 }
 
-// deleteEntry removes an entry, and its past with it.
+// deleteDirectoryEntry removes the directory entry of an id and its placement history.
 func (t *tx) deleteEntry(id object.ID, r *residence) {
 	p, at := t.open(id)
 	p.entries[at], t.dirty = residence{}, true
@@ -335,7 +339,7 @@ func (t *tx) deleteEntry(id object.ID, r *residence) {
 	}
 }
 
-// place makes an event the newest of an entry. What was the newest is kept beside it.
+// recordPlacement makes p the current placement in r and appends the previous one to the id's history.
 func (t *tx) place(id object.ID, r *residence, p *catalog.Placed) {
 	if r.known {
 		past := append(t.past(id, r), r.newest)
@@ -348,7 +352,7 @@ func (t *tx) place(id object.ID, r *residence, p *catalog.Placed) {
 	r.newest, r.known = *p, true
 }
 
-// past returns the places of an id before the newest one, oldest first.
+// pastPlacements returns the placements of an id before the current one, oldest first.
 func (t *tx) past(id object.ID, r *residence) []catalog.Placed {
 	if !r.past {
 		return nil
@@ -364,13 +368,13 @@ func (t *tx) past(id object.ID, r *residence) []catalog.Placed {
 	return past
 }
 
-// busyIn returns the batch that an id is part of; nil if none.
+// activeBatch returns the in-flight batch that contains id, or nil.
 func (t *tx) busyIn(id object.ID) *batch {
 	b, _ := t.busy(id)
 	return b
 }
 
-// busy is busyIn, and reports whether the id's move was cancelled.
+// activeBatchStatus is like activeBatch, but also reports whether the id's move was cancelled.
 func (t *tx) busy(id object.ID) (b *batch, cancelled bool) {
 	if t.unfinished == 0 {
 		return nil, false
@@ -384,12 +388,13 @@ func (t *tx) busy(id object.ID) (b *batch, cancelled bool) {
 	cancelled = len(d.b) > 0 && d.bool()
 	b = t.batches[move]
 	if d.end() != nil || b == nil {
-		t.fail(fmt.Errorf("oracle: an object is part of move %d, which does not exist", move))
+		t.fail(fmt.Errorf("oracle: object belongs to nonexistent move %d", move))
 	}
 	return b, cancelled
 }
 
-// cancel has a group that is being moved stay, if it is at its source when the step ends that is under way.
+// cancel marks the move of a placement group as cancelled. The group stays at its source if it is still there when
+// the current step ends.
 func (t *tx) cancel(id object.ID, b *batch) {
 	if !b.release && b.step != discardStep && t.tables[id.Table()] == nil {
 		t.b.Set(t.key(keyBusy, id), appendBool(binary.AppendUvarint(nil, uint64(b.move)), true))
@@ -436,8 +441,8 @@ func decodeBatch(v []byte) (*batch, error) {
 	return b, d.end()
 }
 
-// placed returns the descriptor that says how ids of a table, or of a group, are placed; nil
-// where there is neither.
+// placementDescriptor returns the descriptor that governs placement for a table id or placement group id, or nil if
+// the id is unknown.
 func (s *state) placed(id object.TableID) *catalog.Table {
 	if t := s.tables[id]; t != nil {
 		return t
@@ -446,8 +451,7 @@ func (s *state) placed(id object.TableID) *catalog.Table {
 	return s.groups[id]
 }
 
-// home returns the partition that the static rule gives an object; zero where the
-// table is not static.
+// home returns the partition that static placement computes for an object, or 0 if the table is not static.
 func (s *state) home(id object.ID) object.PartitionID {
 	t := s.placed(id.Table())
 	if t == nil || !t.Placement.Static || len(s.slots) == 0 {
@@ -465,7 +469,7 @@ func (s *state) partition(p object.PartitionID) *catalog.Partition {
 	return nil
 }
 
-// allowed reports whether a partition may get objects of a table.
+// allowed reports whether the placement rules of t allow new objects in partition p.
 func (s *state) allowed(t *catalog.Table, p object.PartitionID) bool {
 	described := s.partition(p)
 	if described == nil {

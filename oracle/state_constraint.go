@@ -8,11 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// relate gives the new indexes and foreign keys of a table their numbers, new places to entries that are made anew, and fences the tables that
-// these refer to: nobody may change their rows who does not know of the foreign key. The job publishes
-// them with the table.
+// registerConstraints assigns OIDs to the new indexes and foreign keys of a table, and table ids to global indexes
+// that need new storage. It also fences the referenced tables, so that no statement changes their rows without
+// knowing about the foreign key. The job publishes them together with d.
 func (t *tx) relate(j *job, d *catalog.Table) {
-	d.Indexes, d.ForeignKeys = slices.Clone(d.Indexes), slices.Clone(d.ForeignKeys) // a command may be applied again
+	d.Indexes, d.ForeignKeys = slices.Clone(d.Indexes), slices.Clone(d.ForeignKeys) // copy, because the command may be applied again
 	for i := range d.Indexes {
 		x := &d.Indexes[i]
 		if x.OID == 0 {
@@ -49,8 +49,8 @@ func withOID(list []object.OID, id object.OID) []object.OID {
 
 func (t *tx) tableByOID(id object.OID) *catalog.Table { return t.tables[t.numbers[id]] }
 
-// relatable refuses new indexes whose names are taken, and foreign keys to what is not as it was; busy
-// where a table that they refer to is being changed.
+// checkConstraints rejects new indexes whose names are taken, and new foreign keys whose referenced table or unique
+// key no longer exists. It reports busy if a referenced table is being changed.
 func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	others := t.indexNames(d)
 	for i := range d.Indexes {
@@ -74,12 +74,13 @@ func (t *tx) relatable(d *catalog.Table) (err *pgerror.Error, busy bool) {
 				continue
 			}
 		}
-		return pgerror.New(pgerror.SerializationFailure, "the table that foreign key \"%s\" refers to was changed by another statement", k.Name), false
+		return pgerror.New(pgerror.SerializationFailure, "table referenced by foreign key \"%s\" was changed by another statement", k.Name), false
 	}
 	return nil, false
 }
 
-// indexNames tells of the names of a table's new indexes whether another table has an index of that name.
+// takenIndexNames reports, for the name of each new index of a table, whether another table in the schema has an
+// index with that name.
 func (t *tx) indexNames(table *catalog.Table) map[string]bool {
 	taken := make(map[string]bool)
 	for i := range table.Indexes {
@@ -103,7 +104,7 @@ func (t *tx) indexNames(table *catalog.Table) map[string]bool {
 	return taken
 }
 
-// publishParents makes the tables public that foreign keys of a job's table refer to.
+// publishParents unfences and publishes the tables referenced by the new foreign keys of a job's table.
 func (t *tx) publishParents(j *job) {
 	for i, d := range j.Parents {
 		public := *d
@@ -113,7 +114,7 @@ func (t *tx) publishParents(j *job) {
 	}
 }
 
-// emptyIndexes gives a table that is emptied new places for the entries of its indexes.
+// emptyIndexes assigns new, empty index entry tables to the global indexes of a truncated table.
 func (t *tx) emptyIndexes(d *catalog.Table) {
 	d.Indexes = slices.Clone(d.Indexes)
 	for i := range d.Indexes {

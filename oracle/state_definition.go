@@ -16,7 +16,7 @@ const (
 	maxDefinitionBytes = 128 << 10
 )
 
-// checkDefinitions refuses definitions that the state machine should not keep.
+// checkDefinitions rejects definitions that are malformed or too large to store.
 func checkDefinitions(c *catalog.DefinitionChange) error {
 	for i := range c.Set {
 		d := &c.Set[i]
@@ -30,7 +30,7 @@ func checkDefinitions(c *catalog.DefinitionChange) error {
 		case err != nil || d.Name == "" || len(d.Name) > maxRoleName || d.Class == 0:
 			return pgerror.New(pgerror.InternalError, "the definition of a %s is malformed", d.Class)
 		case len(text) > maxDefinitionBytes:
-			return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of %s \"%s\" takes %d bytes, and can take %d", d.Class, d.Name, len(text), maxDefinitionBytes)
+			return pgerror.New(pgerror.ProgramLimitExceeded, "definition of %s \"%s\" is too large: %d bytes, maximum is %d", d.Class, d.Name, len(text), maxDefinitionBytes)
 		}
 	}
 	return nil
@@ -49,7 +49,7 @@ func (s *state) loadDefinition(_, v []byte) error {
 }
 
 func errDefinitionChanged() *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "what the statement changes, or needs, was changed by another statement")
+	return pgerror.New(pgerror.SerializationFailure, "an object that the statement changes or depends on was changed by another statement")
 }
 
 func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
@@ -78,14 +78,15 @@ func (t *tx) changeDefinitions(c *changeDefinitions) schemaAnswer {
 	})
 }
 
-// refuseDefinition refuses a definition whose name is taken, or which was made from another one than there is.
+// validateDefinition rejects a definition if its name is taken, if it is based on an outdated version, or if an
+// object that it depends on is gone.
 func (t *tx) refuseDefinition(d *catalog.Definition) (err *pgerror.Error, busy bool) {
 	old := t.definitions[d.OID]
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
 		return errDefinitionChanged(), false
 	case d.OID == 0 && len(t.definitions) >= maxDefinitions:
-		return pgerror.New(pgerror.ProgramLimitExceeded, "there are %d sequences and types already, and there can be no more", len(t.definitions)), false
+		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d sequences and types", len(t.definitions)), false
 	}
 	if d.Sequence != nil && d.Sequence.Owner.Table != 0 {
 		table, column := t.tableByOID(d.Sequence.Owner.Table), d.Sequence.Owner.Column-1
@@ -129,7 +130,8 @@ func (t *tx) setDefinition(d *catalog.Definition) {
 	t.catalog = true
 }
 
-// setState sees to it that a sequence has a state, and that only the newest one is kept.
+// ensureSequenceState assigns a state OID to a sequence that has none, and removes the sequence's previous state if
+// it was replaced.
 func (t *tx) setState(d *catalog.Definition) {
 	if d.Sequence.State == 0 {
 		s := *d.Sequence
@@ -152,7 +154,7 @@ func (t *tx) removeDefinition(id object.OID) {
 	t.delete(definitionKey(id))
 	t.described(id, 0)
 	if d.Sequence != nil {
-		if d.Sequence.Owner.Table == 0 { // another one may get its name. Who writes a table hears that it has changed.
+		if d.Sequence.Owner.Table == 0 { // its name may be reused; for an owned sequence, writers notice the table change instead
 			t.voided = withHolder(t.voided, t.sequences[d.Sequence.State].holder)
 		}
 		t.removeSequence(d.Sequence.State)
@@ -164,7 +166,8 @@ func (t *tx) removeDefinition(id object.OID) {
 	t.removeEntry(id)
 }
 
-// goneWith are the tables and definitions that go with a drop: sequences go with their tables.
+// droppedOIDs returns the OIDs of the tables and definitions that a drop removes, including sequences owned by the
+// dropped tables.
 func (t *tx) goneWith(c *catalog.Drop) map[object.OID]bool {
 	gone := make(map[object.OID]bool)
 	for _, ref := range c.Definitions {
@@ -183,7 +186,8 @@ func (t *tx) goneWith(c *catalog.Drop) map[object.OID]bool {
 	return gone
 }
 
-// refuseDropped refuses a drop of definitions that were changed, or of what something that stays needs.
+// checkDropDependencies rejects a drop if one of its definitions has changed, or if a remaining object depends on a
+// dropped one.
 func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 	for _, ref := range c.Definitions {
 		if d := t.definitions[ref.OID]; d == nil || d.Version != ref.Version || t.hasSettings(d) {
@@ -209,8 +213,8 @@ func (t *tx) refuseDropped(c *catalog.Drop) *pgerror.Error {
 	return nil
 }
 
-// domainsLag reports whether a column has other conditions than its domain will have when some definitions are set: who changes a domain has
-// changed the tables that he knows of.
+// hasStaleDomainChecks reports whether applying set would leave a column whose check constraints differ from those
+// of its domain. A statement that alters a domain updates only the tables that it can see.
 func (t *tx) domainsLag(set []catalog.Definition) bool {
 	changed := make(map[object.OID]*catalog.Definition)
 	for i := range set {
@@ -238,8 +242,8 @@ func (t *tx) domainsLag(set []catalog.Definition) bool {
 	return false
 }
 
-// typesStand refuses a table whose columns are of a type, or draw from a sequence, that is gone, and new ones with other conditions than their domain has
-// by now. base is what the table was; nil: it is new.
+// checkColumnTypes rejects a table if a column uses a type or sequence that was dropped, or if a column that newly
+// uses a domain has outdated check constraints. base is the previous descriptor, or nil for a new table.
 func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 	for i := range table.Columns {
 		c := &table.Columns[i]
@@ -263,7 +267,7 @@ func (t *tx) typesStand(table, base *catalog.Table) *pgerror.Error {
 	return nil
 }
 
-// domainOf is the number of a column's domain; 0: it has none.
+// domainOf returns the OID of a column's domain, or 0 if it has none.
 func domainOf(c *catalog.Column) object.OID {
 	if c.Domain == nil {
 		return 0

@@ -7,20 +7,21 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// placing is what becomes of an id without an entry that is to be given a location.
+// assignability classifies whether an id without a directory entry can be assigned to the requested partition.
 type placing int
 
 const (
-	free        placing = iota // it is given one
-	noTable                    // there is no such table
-	fenced                     // its table does not take part now
-	noPartition                // there is no such partition
-	static                     // its home is where it lives
-	barred                     // its table's objects must not get there
+	free        placing = iota // the id can be assigned
+	noTable                    // the table does not exist
+	fenced                     // the table is fenced by a schema change
+	noPartition                // the partition does not exist
+	static                     // the table is static, so the id belongs at its home
+	barred                     // the table's placement rules exclude the partition
 )
 
-// assignable returns the descriptor that says where ids of a table, or of a group, may be. That of a
-// transaction that is being committed, which creates objects, counts before the catalog's.
+// descriptorForAssign returns the descriptor that governs assignments for a table id or placement group id. A
+// descriptor from the prepared catalog transaction takes precedence over the catalog, because that transaction
+// creates objects while it commits.
 func (s *state) assignable(id object.TableID) *catalog.Table {
 	if s.prepared != nil {
 		for _, t := range s.prepared.Prepared.Delta.Tables {
@@ -36,7 +37,7 @@ func (s *state) assignable(id object.TableID) *catalog.Table {
 		return t
 	}
 	if s.isPrivate(object.OID(id)) {
-		return &catalog.Table{ID: id} // only its transaction can ask, and knows its rules
+		return &catalog.Table{ID: id} // only the creating transaction knows this id, and it checks the rules itself
 	}
 	return nil
 }
@@ -58,10 +59,9 @@ func (t *tx) placing(item *catalog.Assignment) placing {
 	return free
 }
 
-// assign gives ids without a location one; the first one wins. An id whose
-// location is below the floor gets a new version at the same partition, because
-// the partition refuses creates that come with the old one. A partition that must not
-// get an object is not given it.
+// assign assigns locations to ids that have none; the first assignment wins. A location below the version floor
+// gets a new version at the same partition, because the partition rejects creates that carry the old version. No id
+// is assigned to a partition that the placement rules exclude.
 func (t *tx) assign(c *assign) []assigned {
 	answers := make([]assigned, len(c.items))
 	var version object.LocationVersion
@@ -80,8 +80,8 @@ func (t *tx) assign(c *assign) []assigned {
 	return answers
 }
 
-// assignOne is assign of one item, which certainly has no entry if it is new. next gives the
-// version of the command.
+// assignOne assigns one item. isNew means that the id is known to have no directory entry. next returns the
+// location version that the whole command shares.
 func (t *tx) assignOne(c *assign, item *catalog.Assignment, isNew bool, next func() object.LocationVersion) assigned {
 	placing := t.placing(item)
 	if placing == noTable {
@@ -109,14 +109,15 @@ func (t *tx) assignOne(c *assign, item *catalog.Assignment, isNew bool, next fun
 	return assigned{location: t.firstLocation(c, item, next())}
 }
 
-// leaves reports whether an id may leave its location with the batch that is under way. A group that is only copied, or discarded,
-// does not: the batch that switches it is made later, and has a newer version than any that is given now.
+// mayDepart reports whether an in-flight batch may remove id from its current location. Copy and discard batches do
+// not. The batch that switches a placement group over is created later, so its version is newer than any assigned
+// now.
 func (t *tx) leaves(id object.ID) bool {
 	b := t.busyIn(id)
 	return b != nil && b.step == moveStep
 }
 
-// firstLocation gives an id its first location.
+// firstLocation creates the directory entry of an id and returns its location.
 func (t *tx) firstLocation(c *assign, item *catalog.Assignment, version object.LocationVersion) object.Location {
 	r := residence{Location: object.Location{Partition: item.Partition, Version: version}}
 	r.known = c.at != 0 || item.Origin != catalog.Origin{}
@@ -128,7 +129,8 @@ func (t *tx) firstLocation(c *assign, item *catalog.Assignment, version object.L
 	return r.Location
 }
 
-// inherit gives the first entry of an id the history of the id that its object has had, and that one's place where it is pinned.
+// inheritHistory copies the placement history of the object's previous id to its new directory entry. If the
+// previous id was pinned, the new entry also keeps its partition.
 func (t *tx) inherit(item *catalog.Assignment, r *residence) {
 	was := t.residence(item.Was)
 	if !was.known {
@@ -148,8 +150,8 @@ func (t *tx) inherit(item *catalog.Assignment, r *residence) {
 	t.place(item.ID, r, &arrival)
 }
 
-// adopt gives objects that are where the static rule put them entries, because
-// their table will not be static any more.
+// backfillDirectory creates directory entries for objects at their home partition, because their table is about to
+// stop being static.
 func (t *tx) adopt(c *adopt) {
 	j := t.jobs[c.job]
 	if j == nil || j.Phase != phaseAdopt {
@@ -163,18 +165,18 @@ func (t *tx) adopt(c *adopt) {
 	}
 }
 
-// allClean is what clean returns when nothing is left.
+// purgeDone is the result of purgeDirectory when no entries remain.
 const allClean = -1
 
-// clean removes entries of the tables that a job has dropped. It returns the place of the table to go
-// on with.
+// purgeDirectory deletes directory entries of the tables that a job has dropped. It returns the index of the table
+// to continue with, or purgeDone.
 func (t *tx) clean(c *clean) (next int) {
 	j := t.jobs[c.job]
 	if j == nil || j.Phase != phaseClean {
 		return allClean
 	}
 	left := c.limit
-	t.opened = t.opened[:0] // pages go
+	t.opened = t.opened[:0] // the open page may be deleted below
 	for at := c.from; at < len(j.Tables); at++ {
 		if c.tables > 0 && at == c.from+c.tables {
 			return at
@@ -205,11 +207,11 @@ func (t *tx) clean(c *clean) (next int) {
 	return allClean
 }
 
-// raiseFloor raises the floor to the oldest move that is not settled, or else
-// above everything.
+// raiseFloor raises the version floor to the oldest move whose source has not cleaned up yet, or to a new version
+// if there is no such move.
 func (t *tx) raiseFloor() object.LocationVersion {
 	floor := object.LocationVersion(t.tick())
-	for move := range t.batches { // a minimum: the order does not matter
+	for move := range t.batches { // map order does not affect the minimum
 		floor = min(floor, move)
 	}
 	if floor > t.Floor {

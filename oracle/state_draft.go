@@ -12,86 +12,88 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// maxDrafts bounds the transactions that are changing the catalog; further ones wait. A session that has made a temporary
-// table is in one until its transaction ends, so there is room for all sessions of some nodes.
+// maxCatalogTxns limits the concurrent catalog transactions; additional ones wait. Creating a temporary table also
+// opens a catalog transaction, so the limit is high enough for all sessions of several nodes.
 const maxDrafts = 4096
 
-// claims are what the log knows of a Draft: what nobody else may change, or name, until its
-// transaction ends.
+// catalogTxnRecord is the oracle's replicated record of a CatalogTxn. It lists the tables, names and OIDs that are
+// reserved for the transaction until it ends.
 type claims struct {
 	Draft  object.TransactionID `json:"draft"`
-	Number uint64               `json:"number"` // its keys in the store
-	// Role is whose transaction it is; 0: it is not known.
+	Number uint64               `json:"number"` // identifies the record's storage keys
+	// Role is the role that runs the transaction, or 0 if unknown.
 	Role object.RoleID `json:"role,omitempty"`
-	// Held refer to the tables that the transaction has for itself.
+	// Held references the tables that the transaction holds exclusively.
 	Held []*catalog.Table `json:"held,omitempty"`
-	// Names are those that it gives to new tables, and with Schema 0 to new schemas.
+	// Names are the names reserved for new tables and, if Schema is 0, for new schemas.
 	Names []catalog.Name `json:"names,omitempty"`
-	// OIDs are the numbers that it may have given to tables.
+	// OIDs are the OID ranges that the transaction may have used for new tables.
 	OIDs []oidRange `json:"oids,omitempty"`
-	// Prepared is what its transaction publishes, if it is committed.
+	// Prepared holds the changes to publish if the transaction commits. It is nil until the transaction is
+	// prepared.
 	Prepared *preparation `json:"prepared,omitempty"`
 
-	parts int `json:"-"` // it is stored in so many: one for each claim
+	parts int `json:"-"` // number of stored parts; each claim adds one
 }
 
-// oidRange is a range of numbers, without End.
+// oidRange is the half-open range of OIDs [Start, End).
 type oidRange struct {
 	Start object.OID `json:"start"`
 	End   object.OID `json:"end"`
 }
 
-// privateOIDs are numbers that a draft may have given to tables.
+// claimedOIDRange is a range of OIDs that a catalog transaction may have used for new tables.
 type privateOIDs struct {
 	oidRange
 	draft object.TransactionID
 }
 
-// claim asks for more of them.
+// claimRequest reserves additional tables, names, OIDs and versions for a catalog transaction.
 type claim struct {
 	Draft object.TransactionID `json:"draft"`
-	// First says that the draft has claimed nothing before. Any other that is not known was given
-	// up, because its node was silent.
+	// First is set on a transaction's first claim. If it is not set and the oracle does not know the transaction,
+	// the transaction has timed out.
 	First    bool               `json:"first"`
-	Role     object.RoleID      `json:"role,omitempty"` // whose transaction it is
+	Role     object.RoleID      `json:"role,omitempty"` // the role that runs the transaction
 	Tables   []catalog.TableRef `json:"tables,omitempty"`
 	Names    []catalog.Name     `json:"names,omitempty"`
-	OIDs     uint32             `json:"oids"`     // how many
-	Versions uint64             `json:"versions"` // how many
+	OIDs     uint32             `json:"oids"`     // number of OIDs to reserve
+	Versions uint64             `json:"versions"` // number of versions to reserve
 }
 
-// numbers are those that are given out next: they are nobody else's.
+// idCounters holds the OID and the clock value from which a catalog transaction allocates within its reserved
+// ranges.
 type numbers struct {
 	OID   object.OID `json:"oid"`
 	Clock uint64     `json:"clock"`
 }
 
-// preparation is what a transaction changes of the catalog.
+// preparedChanges holds the catalog changes of a prepared transaction.
 type preparation struct {
 	Draft object.TransactionID `json:"draft"`
-	// Delta leads from the catalog that it names to the one with the changes.
+	// Delta turns the catalog version Delta.Base into the transaction's catalog.
 	Delta *delta `json:"delta"`
-	// Sequences are those that have given out values that nobody else knows of.
+	// Sequences holds the positions of the private sequences that the transaction has used.
 	Sequences []sequenceStart `json:"sequences,omitempty"`
-	// Discarded are tables that partitions may know, and the catalog does not get.
+	// Discarded lists tables that partitions may have seen but that will not be in the catalog.
 	Discarded []object.TableID `json:"discarded,omitempty"`
-	// Decision is the table that tells whether the transaction is committed
-	// (catalog.DecisionTable). 0: it writes nothing else, so this is its commitment.
+	// Decision is the table that records whether the transaction committed (catalog.DecisionTable). It is 0 if the
+	// transaction writes nothing else, in which case preparing also commits it.
 	Decision object.TableID `json:"decision,omitempty"`
 }
 
-// sequenceStart is where a sequence goes on.
+// sequenceStart is the position at which a private sequence continues after the commit.
 type sequenceStart struct {
 	State object.OID       `json:"state"`
 	At    catalog.Position `json:"at"`
 }
 
 func errDraftLost() *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "the schema changes of the transaction were given up").
-		WithDetail("The oracle had not heard of the transaction for some seconds. It did not take effect.")
+	return pgerror.New(pgerror.SerializationFailure, "schema changes of the transaction were aborted").
+		WithDetail("The oracle received no heartbeat from the transaction for several seconds. The transaction did not take effect.")
 }
 
-// draftKey is the key of a part of a draft's claims.
+// catalogTxnKey returns the storage key for one part of a catalog transaction's record.
 func draftKey(number uint64, part int) []byte {
 	key := numberKey(keyDraft, number)
 	if part > 0 {
@@ -109,7 +111,7 @@ func (s *state) loadDraft(_, v []byte) error {
 	return nil
 }
 
-// addClaims takes in the next part of a draft's claims.
+// addClaims merges one part of a catalog transaction's record into the in-memory state.
 func (s *state) addClaims(part *claims) {
 	c := s.drafts[part.Draft]
 	if c == nil {
@@ -134,7 +136,7 @@ func (s *state) addClaims(part *claims) {
 
 func comparePrivate(p privateOIDs, id object.OID) int { return cmp.Compare(p.Start, id) }
 
-// keepClaims adds to what a draft has claimed, and stores that.
+// saveClaims adds a part to a catalog transaction's record and stores it.
 func (t *tx) keepClaims(part *claims) {
 	n := 0
 	if known := t.drafts[part.Draft]; known != nil {
@@ -145,7 +147,7 @@ func (t *tx) keepClaims(part *claims) {
 	t.changed = true
 }
 
-// unclaim forgets a draft.
+// releaseClaims deletes a catalog transaction's record and releases its names and OID ranges.
 func (t *tx) unclaim(c *claims) {
 	delete(t.drafts, c.Draft)
 	for _, name := range c.Names {
@@ -165,18 +167,19 @@ func (t *tx) unclaim(c *claims) {
 	t.changed = true
 }
 
-// isPrivate reports whether a draft may have given a number to a table.
+// isClaimedOID reports whether an OID is in a range reserved by an open catalog transaction.
 func (s *state) isPrivate(id object.OID) bool {
 	at, found := slices.BinarySearchFunc(s.private, id, comparePrivate)
 	return found || at > 0 && id < s.private[at-1].End
 }
 
-// reserved reports whether another draft has given a name to something.
+// reserved reports whether a catalog transaction other than by has reserved name.
 func (s *state) reserved(name catalog.Name, by object.TransactionID) bool {
 	return !s.reservedFor(name, by).IsZero()
 }
 
-// reservedFor is the draft that has; there is one at most.
+// reservedFor returns the catalog transaction other than by that has reserved name, or the zero id if there is
+// none.
 func (s *state) reservedFor(name catalog.Name, by object.TransactionID) object.TransactionID {
 	if holder := s.reservations[name]; holder != by {
 		return holder
@@ -184,11 +187,12 @@ func (s *state) reservedFor(name catalog.Name, by object.TransactionID) object.T
 	return object.TransactionID{}
 }
 
-// inDoubt reports whether a transaction is being committed that changes the catalog: it may have
-// taken effect in partitions.
+// inDoubt reports whether a catalog transaction is prepared but not finalized. The transaction may already have
+// committed in the partitions.
 func (s *state) inDoubt() bool { return s.prepared != nil }
 
-// claimFor holds tables and names for a draft. It is busy while others have them.
+// claimFor reserves tables, names, OIDs and versions for a catalog transaction. The result is busy while another
+// transaction or job holds one of the tables or names.
 func (t *tx) claimFor(c *claimDraft) schemaAnswer {
 	var holder object.TransactionID
 	answer := t.schemaChange(c.Request, func(r *request) (busy bool) {
@@ -243,7 +247,8 @@ func (t *tx) claimFor(c *claimDraft) schemaAnswer {
 	return answer
 }
 
-// hold fences tables for a draft. All partitions hear of it before the request is answered.
+// holdTables fences tables for a catalog transaction. The request completes only after all partitions have received
+// the fence.
 func (t *tx) hold(by object.TransactionID, tables []*catalog.Table, r *request) {
 	if len(tables) == 0 {
 		return
@@ -256,8 +261,8 @@ func (t *tx) hold(by object.TransactionID, tables []*catalog.Table, r *request) 
 	r.Job = j.ID
 }
 
-// prepare makes ready what a transaction publishes. From then on nothing else changes the catalog
-// until it is known whether the transaction is committed.
+// prepare records the changes that a catalog transaction will publish. All other catalog changes are then blocked
+// until the transaction commits or aborts.
 func (t *tx) prepare(c *prepareDraft) schemaAnswer {
 	return t.schemaChange(c.Request, func(r *request) (busy bool) {
 		known, p := t.drafts[c.Preparation.Draft], &c.Preparation
@@ -269,7 +274,7 @@ func (t *tx) prepare(c *prepareDraft) schemaAnswer {
 			r.Stale = true
 			return false
 		}
-		for _, j := range t.jobs { // those that will change names
+		for _, j := range t.jobs { // wait for jobs that will change names
 			if j.Phase < phaseInstall && (len(j.Schemas) > 0 || j.Kind == jobAlter && j.Table.FullName() != j.Base.FullName()) {
 				return true
 			}
@@ -284,12 +289,12 @@ func (t *tx) prepare(c *prepareDraft) schemaAnswer {
 	})
 }
 
-// conclude ends a draft: what was prepared is published, or everything is as it was. Again it is
-// harmless.
+// finalize commits a catalog transaction by publishing its prepared changes, or aborts it by restoring the tables
+// that it held. It is idempotent.
 func (t *tx) conclude(c *concludeDraft) {
 	known := t.drafts[c.Draft]
 	if known == nil {
-		if c.Commit { // it is published already, and what that has made void is not known any more
+		if c.Commit { // already published; assume that it invalidated sequence blocks on any node
 			t.voided = manyHolders
 		}
 		return
@@ -332,8 +337,8 @@ func (t *tx) conclude(c *concludeDraft) {
 	t.announce(changed, gone)
 }
 
-// publishAll makes the catalog what a transaction has made of it. It returns the tables that
-// partitions have to hear of.
+// publishAll applies a transaction's prepared changes to the catalog. It returns the changed and dropped tables,
+// which must be sent to the partitions.
 func (t *tx) publishAll(p *preparation) (changed, gone []*catalog.Table) {
 	d := p.Delta
 	for _, id := range d.Removed {
@@ -363,7 +368,8 @@ func (t *tx) publishAll(p *preparation) (changed, gone []*catalog.Table) {
 	return d.Tables, gone
 }
 
-// publishNamespace is publishAll of what is no table. All gets versions of this log.
+// publishNamespace applies the parts of a delta other than tables. Each changed object gets a new version from the
+// oracle's clock.
 func (t *tx) publishNamespace(d *delta) {
 	for _, id := range d.Disowned {
 		t.removeEntry(id)
@@ -374,7 +380,7 @@ func (t *tx) publishNamespace(d *delta) {
 	for _, id := range d.Undefined {
 		t.removeDefinition(id)
 	}
-	for _, x := range d.Definitions { // names may have changed hands
+	for _, x := range d.Definitions { // remove old names first, because definitions may have swapped them
 		if old := t.definitions[x.OID]; old != nil {
 			delete(t.defined, old.FullName())
 		}

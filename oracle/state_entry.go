@@ -10,18 +10,18 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// maxGrants bounds the items of an entry's access control lists.
+// maxGrants limits the total number of items in the access control lists of a catalog entry.
 const maxGrants = 10000
 
-// maxComments bounds the comments of an entry, in bytes.
+// maxComments limits the total size in bytes of the comments in a catalog entry.
 const maxComments = 256 << 10
 
-// checkEntries refuses entries that the state machine should not keep.
+// checkEntries rejects catalog entries that are incomplete or too large to store.
 func checkEntries(c *catalog.EntryChange) error {
 	for i := range c.Set {
 		e := &c.Set[i]
 		if e.OID == 0 || e.Owner == 0 {
-			return pgerror.New(pgerror.InternalError, "the entry of a %s is incomplete", e.Class)
+			return pgerror.New(pgerror.InternalError, "catalog entry of a %s is incomplete", e.Class)
 		}
 		n := len(e.ACL)
 		for _, l := range e.Columns {
@@ -31,20 +31,20 @@ func checkEntries(c *catalog.EntryChange) error {
 			return err
 		}
 		if n > maxGrants {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "a %s can have %d grants, not %d", e.Class, maxGrants, n)
+			return pgerror.New(pgerror.ProgramLimitExceeded, "a %s can have at most %d grants, not %d", e.Class, maxGrants, n)
 		}
 	}
 	return nil
 }
 
-// checkComments refuses more comments than an entry can have.
+// checkComments rejects comments whose total size exceeds maxComments.
 func checkComments(class catalog.Class, comments []catalog.Comment) error {
 	size := 0
 	for _, c := range comments {
 		size += len(c.Text) + len(c.Name)
 	}
 	if size > maxComments {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the comments on a %s and its parts can take %d bytes, not %d", class, maxComments, size)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "comments on a %s and its parts can total at most %d bytes, not %d", class, maxComments, size)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (t *tx) removeEntry(id object.OID) {
 	}
 }
 
-// own makes the entry of something new, which belongs to a role.
+// createEntry creates the catalog entry (owner, privileges and comments) of a new catalog object.
 func (t *tx) own(id object.OID, c catalog.Class, in catalog.Scope, owner object.RoleID, comments ...catalog.Comment) {
 	if owner == 0 {
 		owner = catalog.BootstrapRole
@@ -89,7 +89,7 @@ func (t *tx) own(id object.OID, c catalog.Class, in catalog.Scope, owner object.
 	t.setEntry(e)
 }
 
-// ownerOf is the owner of a table.
+// ownerOf returns the owner of a catalog object, or the bootstrap role if the object has no catalog entry.
 func (s *state) ownerOf(id object.OID) object.RoleID {
 	if e := s.entries[id]; e != nil {
 		return e.Owner
@@ -97,7 +97,7 @@ func (s *state) ownerOf(id object.OID) object.RoleID {
 	return catalog.BootstrapRole
 }
 
-// newOID returns the next number of what the catalog describes.
+// newOID allocates the next OID.
 func (t *tx) newOID() object.OID {
 	t.NextOID++
 	return t.NextOID - 1
@@ -105,7 +105,7 @@ func (t *tx) newOID() object.OID {
 
 func (t *tx) roleExists(id object.RoleID) bool { return t.role(id) != nil }
 
-// role finds a role; nil if there is none.
+// role returns the role with the given id, or nil.
 func (t *tx) role(id object.RoleID) *catalog.Role {
 	if len(t.roles) == 0 {
 		return nil
@@ -122,12 +122,12 @@ func (t *tx) role(id object.RoleID) *catalog.Role {
 	return nil
 }
 
-// entryExists reports whether there is something that an entry is about.
+// entryExists reports whether the catalog object that e describes exists.
 func (t *tx) entryExists(e *catalog.Entry) bool {
 	if t.entries[e.OID] != nil {
 		return true
 	}
-	switch e.Class { // of before there were entries
+	switch e.Class { // objects created before catalog entries existed have none
 	case catalog.TableClass:
 		return t.tableByOID(e.OID) != nil
 	case catalog.SchemaClass:
@@ -151,7 +151,8 @@ func (t *tx) changeEntries(c *changeEntries) schemaAnswer {
 	})
 }
 
-// refuseEntries refuses entries that were made from others than there are.
+// validateEntries rejects catalog entries that are based on an outdated version or that refer to a dropped object
+// or role.
 func (t *tx) refuseEntries(set []catalog.Entry) *pgerror.Error {
 	for i := range set {
 		e, version := &set[i], uint64(0)
@@ -171,7 +172,7 @@ func (t *tx) setEntries(set []catalog.Entry) {
 	}
 }
 
-// rolesOf reports whether all roles exist that an entry names.
+// entryRolesExist reports whether all roles named in a catalog entry exist.
 func (t *tx) rolesOf(e *catalog.Entry) bool {
 	if !t.roleExists(e.Owner) || !t.rolesIn(e.ACL) {
 		return false
@@ -184,13 +185,13 @@ func (t *tx) rolesOf(e *catalog.Entry) bool {
 	return true
 }
 
-// rolesIn reports whether all roles exist that an access control list names.
+// aclRolesExist reports whether all roles named in an access control list exist.
 func (t *tx) rolesIn(l privilege.List) bool {
 	known := func(id object.RoleID) bool { return id == privilege.Public || t.roleExists(id) }
 	return !slices.ContainsFunc(l, func(it privilege.Item) bool { return !known(it.Grantee) || !known(it.Grantor) })
 }
 
-// mayOwn refuses an owner that was dropped meanwhile.
+// checkOwnerExists returns an error if the owner role was dropped concurrently.
 func (t *tx) mayOwn(owner object.RoleID) *pgerror.Error {
 	if owner == 0 || t.roleExists(owner) {
 		return nil

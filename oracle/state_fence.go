@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// forsaken returns the tables that are fenced, though no job and no draft is there that would end it: what older
-// versions have published could leave some.
+// orphanedFences returns the tables that are fenced although no job or catalog transaction would unfence them.
+// Older versions of ssmr could leave such tables behind.
 func (s *state) forsaken() (tables []*catalog.Table) {
 	owned := make(map[object.TableID]bool)
 	for _, j := range s.jobs {
@@ -34,17 +34,17 @@ func (s *state) forsaken() (tables []*catalog.Table) {
 	return tables
 }
 
-// unfence has forsaken tables be used again. Again it is harmless.
+// unfence unfences the tables returned by orphanedFences. It is idempotent.
 func (t *tx) unfence() {
 	tables := t.forsaken()
-	slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) // all replicas give the same versions
+	slices.SortFunc(tables, func(a, b *catalog.Table) int { return cmp.Compare(a.ID, b.ID) }) // sort so that all replicas assign the same versions
 	for i, d := range tables {
 		tables[i] = t.stand(d, false, object.TransactionID{})
 	}
 	t.announce(tables, nil)
 }
 
-// announce has partitions hear of tables that have changed, and of those that are gone.
+// announce creates a job that sends changed and dropped tables to the partitions.
 func (t *tx) announce(changed, gone []*catalog.Table) {
 	if len(changed)+len(gone) == 0 {
 		return

@@ -11,35 +11,37 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// The directory has entries for groups as it has for objects; their ids have the group's number
-// in the place of a table's. Such a number stands for the first table that has the groups
-// (state.placed): its policy is that of the groups, and the rules of all these tables hold for them.
+// The directory has entries for placement groups just as it has for objects. Their ids start with a placement group
+// id in place of a table id. That id resolves to the first table that uses the groups (state.placementDescriptor).
+// The groups follow that table's placement policy and the placement rules of all tables that share them.
 
-// inGroup reports whether an id is that of an object which lives where its group does: it has no location
-// of its own, whatever a node believes.
+// inGroup reports whether id identifies an object in a placement group. Such an object has no location of its own,
+// even if a node with a stale catalog requests one.
 func (s *state) inGroup(id object.ID) bool {
 	t := s.tables[id.Table()]
 	return t != nil && t.Grouped()
 }
 
-// regroup has the groups derived anew after a table with groups has changed: when somebody asks, or the
-// command ends, which may change thousands of tables.
+// invalidateGroups marks placementGroups as stale if d uses placement groups. The map is rebuilt on the next lookup
+// or at the end of the command, because one command may change thousands of tables.
 func (t *tx) regroup(d *catalog.Table) {
 	t.regrouped = t.regrouped || d.Grouped()
 }
 
-// deriveGroups is for who has the state for himself. Between commands there is nothing to do.
+// deriveGroups rebuilds placementGroups if it is stale, which requires exclusive access to the state. Between
+// commands the map is never stale, so readers may call it.
 func (s *state) deriveGroups() {
 	if s.regrouped {
 		s.groups, s.regrouped = catalog.GroupsOf(s.tables), false
 	}
 }
 
-// joinGroup gives a new table the number of its groups: that of tables in its schema that name
-// them alike. Where there are none it is 0, and is drawn with the table's own.
+// joinGroup sets the placement group id of a new table to that of the tables in its schema that use the same group
+// name. If there are none, it sets the id to 0 and the caller allocates a new one.
 //
-// The planner has checked the privileges on the groups whose number d arrives with. If the name means other groups by now,
-// the table joins them only if all their tables have the same owner as d. Otherwise the statement is planned again.
+// The planner has checked privileges for the placement group id that d arrives with. If the name now refers to
+// different groups, the table joins them only if all their tables have the same owner as d. Otherwise the statement
+// is planned again.
 func (t *tx) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
 	g := &d.Placement.Group
 	checked := g.ID
@@ -55,14 +57,15 @@ func (t *tx) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror.Error {
 		return pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were created by a concurrent statement", g.Name)
 	}
 	if !placedAlike(d, other) {
-		return pgerror.New(pgerror.InvalidParameterValue, "table \"%s\" cannot share the groups \"%s\" with table \"%s\"", d.Name, g.Name, other.Name).
-			WithHint("Tables that share groups have the same placement with the same options, and as many columns of the same types in option \"placement.group\".")
+		return pgerror.New(pgerror.InvalidParameterValue, "table \"%s\" cannot share placement groups \"%s\" with table \"%s\"", d.Name, g.Name, other.Name).
+			WithHint("Tables that share placement groups must have the same placement and options, and the same number and types of columns in option \"placement.group\".")
 	}
 	g.ID = other.Placement.Group.ID
 	return nil
 }
 
-// staysAlike refuses another placement for one of the tables that share groups.
+// checkSharedPlacement rejects a change of placement policy for a table that shares its placement groups with other
+// tables.
 func (t *tx) staysAlike(base, next *catalog.Table) *pgerror.Error {
 	p, q := &base.Placement, &next.Placement
 	if !base.Grouped() || p.Policy == q.Policy && p.Program == q.Program && maps.Equal(p.Options, q.Options) {
@@ -70,13 +73,14 @@ func (t *tx) staysAlike(base, next *catalog.Table) *pgerror.Error {
 	}
 	for _, other := range t.tables {
 		if other.ID != base.ID && other.Placement.Group.ID == base.Placement.Group.ID {
-			return pgerror.NotSupported("a change of the placement of a table that shares its groups with others")
+			return pgerror.NotSupported("changing the placement of a table that shares its placement groups with other tables")
 		}
 	}
 	return nil
 }
 
-// placedAlike reports whether two tables can share groups.
+// canShareGroups reports whether two tables have compatible placement and key types, so that they can share
+// placement groups.
 func placedAlike(a, b *catalog.Table) bool {
 	p, q := &a.Placement, &b.Placement
 	n := p.Group.Columns
@@ -84,7 +88,8 @@ func placedAlike(a, b *catalog.Table) bool {
 		maps.Equal(a.Rules.Require, b.Rules.Require) && slices.Equal(a.KeyTypes()[:n], b.KeyTypes()[:n])
 }
 
-// groupsGone stands for the groups that no table has any more, after these were removed.
+// orphanedGroups returns a groupDescriptor for each placement group id that no table uses after the given tables
+// were removed.
 func (t *tx) groupsGone(removed []*catalog.Table) []*catalog.Table {
 	var gone []*catalog.Table
 	known := make(map[object.TableID]bool)
@@ -99,16 +104,16 @@ func (t *tx) groupsGone(removed []*catalog.Table) []*catalog.Table {
 	return gone
 }
 
-// groupsAlone stands for the groups of a table that was the last to have them, among dropped
-// tables: their entries and markers go as those of objects do.
+// groupDescriptor returns a pseudo table descriptor that represents the placement groups of last. Listing it among
+// dropped tables removes the groups' directory entries and move markers in the same way as those of objects.
 func groupsAlone(last *catalog.Table) *catalog.Table {
 	d := *last
 	d.ID, d.OID, d.Placement.Group = last.Placement.Group.ID, 0, catalog.Group{}
 	return &d
 }
 
-// members lists the tables that have objects in the groups of a number, those of index entries among them; ascending by id. An index
-// that is being dropped counts for as long as that can be taken back.
+// groupTables returns the tables that store objects in the given placement groups, including index entry tables,
+// sorted by id. An index that is being dropped is included for as long as the drop can be rolled back.
 func (s *state) members(group object.TableID) []*catalog.Table {
 	list := catalog.Members(s.tables, group)
 	for _, t := range list {
@@ -123,7 +128,7 @@ func (s *state) members(group object.TableID) []*catalog.Table {
 	return slices.CompactFunc(list, func(a, b *catalog.Table) bool { return a.ID == b.ID })
 }
 
-// tablesOf lists the table of a number, or the members of its groups.
+// tablesOf returns the table with the given id or, for a placement group id, the tables that share the groups.
 func (m *Machine) tablesOf(id object.TableID) []*catalog.Table {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -133,14 +138,15 @@ func (m *Machine) tablesOf(id object.TableID) []*catalog.Table {
 	return m.st.members(id)
 }
 
-// isGroup reports whether a number stands for groups, and not for a table.
+// isGroup reports whether id is a placement group id rather than a table id.
 func (m *Machine) isGroup(id object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.st.tables[id] == nil && m.st.groups[id] != nil
 }
 
-// groupSpans are where the rows are of the groups that a batch moves; none where it moves objects.
+// groupSpans returns the key spans of the rows in the placement groups that a batch moves, or nil if the batch
+// moves individual objects.
 func (m *Machine) groupSpans(b *batch) []command.Span {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -8,52 +8,52 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// jobKind says what a job changes. On disk: append only.
+// jobKind identifies the kind of change that a job makes. The values are stored on disk, so add new ones only at
+// the end.
 type jobKind uint8
 
 const (
-	jobSlots    jobKind = iota + 1 // tell partitions which slots they own
-	jobCreate                      // a new table
-	jobAlter                       // a new descriptor
-	jobDrop                        // tables are removed
-	jobTruncate                    // tables are replaced by empty ones
-	jobHold                        // tables are fenced for a transaction
+	jobSlots    jobKind = iota + 1 // sends each partition the slots that it owns
+	jobCreate                      // creates a table
+	jobAlter                       // replaces a table's descriptor
+	jobDrop                        // drops tables
+	jobTruncate                    // replaces tables with empty ones
+	jobHold                        // fences tables for a catalog transaction
 )
 
-// phase says how far a job has come. On disk: append only.
+// jobPhase is the current phase of a job. The values are stored on disk, so add new ones only at the end.
 type phase uint8
 
 const (
-	phaseFence   phase = iota + 1 // partitions are being told to refuse older descriptors
-	phaseAdopt                    // objects of a table that was static are given entries
-	phaseVerify                   // existing objects are checked
-	phaseInstall                  // partitions are being told the outcome
-	phaseClean                    // entries of dropped tables are removed
+	phaseFence   phase = iota + 1 // making partitions reject older descriptors
+	phaseAdopt                    // creating directory entries for a formerly static table
+	phaseVerify                   // checking existing rows against new constraints
+	phaseInstall                  // sending the result to the partitions
+	phaseClean                    // deleting the directory entries of dropped tables
 )
 
-// job is a change that needs more than one log entry. The oracle's leader drives
-// it from phase to phase; each step may be done again.
+// schemaJob is a schema change that needs more than one log entry. The oracle's leader advances it from phase to
+// phase, and each phase is idempotent.
 type job struct {
 	ID      uint64    `json:"id"`
 	Kind    jobKind   `json:"kind"`
 	Phase   phase     `json:"phase"`
 	Request RequestID `json:"request"`
-	// Table is what the job makes public: a created or altered table.
+	// Table is the descriptor that the job publishes for a created or altered table.
 	Table *catalog.Table `json:"table,omitempty"`
-	// Base is what an altered table was.
+	// Base is the descriptor of an altered table before the change.
 	Base   *catalog.Table  `json:"base,omitempty"`
-	Change *catalog.Change `json:"change,omitempty"` // without its descriptors
+	Change *catalog.Change `json:"change,omitempty"` // the checks to verify; has no table descriptors
 	Adopt  bool            `json:"adopt,omitempty"`
-	// Parents are the tables that new foreign keys of Table refer to.
+	// Parents are the tables referenced by the new foreign keys of Table.
 	Parents []*catalog.Table `json:"parents,omitempty"`
-	// Tables are those that are dropped or truncated, New what takes the places of
-	// the truncated, and other descriptors that partitions are told. Of an altered table Tables hold the
-	// entries of indexes that are gone.
+	// Tables lists the dropped or truncated tables. For an altered table, it lists the entry tables of dropped
+	// indexes. New lists the replacements of truncated tables and any other descriptors to send to the partitions.
 	Tables  []*catalog.Table `json:"tables,omitempty"`
 	New     []*catalog.Table `json:"new,omitempty"`
-	Restart bool             `json:"restart,omitempty"` // sequences begin anew
-	Schemas []object.OID     `json:"schemas,omitempty"` // that are dropped with all that is in them
-	Err     *pgerror.Error   `json:"err,omitempty"`     // why it was taken back
+	Restart bool             `json:"restart,omitempty"` // restart the sequences of truncated tables
+	Schemas []object.OID     `json:"schemas,omitempty"` // schemas that are dropped with all their contents
+	Err     *pgerror.Error   `json:"err,omitempty"`     // why the job was rolled back
 }
 
 func (t *tx) newJob(kind jobKind, p phase, r RequestID) *job {
@@ -63,16 +63,15 @@ func (t *tx) newJob(kind jobKind, p phase, r RequestID) *job {
 	return j
 }
 
-// saveJob stores a job. Of the tables that it is about the catalog has the descriptors, unless they are gone or have newer
-// ones: then nobody needs these.
+// saveJob stores a job, with only references for the descriptors in Tables and New. The catalog has those
+// descriptors, unless they were dropped or superseded and are therefore no longer needed.
 func (t *tx) saveJob(j *job) {
 	stored := *j
 	stored.Tables, stored.New = references(j.Tables), references(j.New)
 	t.setJSON(numberKey(keyJob, j.ID), &stored)
 }
 
-// advance takes a job from one phase to the next. A step that was taken already is
-// not taken again.
+// advance moves a job to its next phase. It does nothing if the job has already left the phase c.From.
 func (t *tx) advance(c *advance) {
 	j := t.jobs[c.Job]
 	if j == nil || j.Phase != c.From {
@@ -98,7 +97,7 @@ func (t *tx) advance(c *advance) {
 	t.saveJob(j)
 }
 
-// advanceAlter goes on with a change before it is public.
+// advanceAlter advances an ALTER TABLE job that is not published yet, or rolls it back if failure is set.
 func (t *tx) advanceAlter(j *job, failure *pgerror.Error) {
 	switch {
 	case failure != nil:
@@ -119,7 +118,7 @@ func (t *tx) advanceAlter(j *job, failure *pgerror.Error) {
 	}
 }
 
-// publish makes the outcome of a change public.
+// publish unfences d, makes it the table's current descriptor and moves the job to phaseInstall.
 func (t *tx) publish(j *job, d *catalog.Table) {
 	public := *d
 	public.Version, public.Fenced = object.SchemaVersion(t.tick()), false
@@ -128,8 +127,8 @@ func (t *tx) publish(j *job, d *catalog.Table) {
 	t.publishParents(j)
 }
 
-// takeBack makes the old descriptor public again. A table that has been given
-// entries is not static any more.
+// rollBackAlter publishes the table's old descriptor again. A table whose directory entries were backfilled remains
+// non-static.
 func (t *tx) takeBack(j *job) {
 	if j.Table.FullName() != j.Base.FullName() {
 		delete(t.names, j.Table.FullName())
@@ -143,8 +142,7 @@ func (t *tx) takeBack(j *job) {
 	t.publish(j, &base)
 }
 
-// takeAway removes fenced tables, and puts empty ones in the places of those that
-// are truncated.
+// dropOrTruncate removes a job's fenced tables from the catalog. For TRUNCATE, it replaces them with empty tables.
 func (t *tx) takeAway(j *job) {
 	for _, ref := range slices.Clone(j.Tables) {
 		old := t.tables[ref.ID]
@@ -179,7 +177,7 @@ func (t *tx) takeAway(j *job) {
 	j.Phase = phaseInstall
 }
 
-// answer tells the sender of a job's request that it is done.
+// completeRequest marks the request that started a job as done.
 func (t *tx) answer(j *job) {
 	if r := t.requests[j.Request]; r != nil && !r.Done {
 		r.Done, r.Err = true, j.Err

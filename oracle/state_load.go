@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// load reads the state that is kept in memory from the space.
+// loadState reads the in-memory state from storage.
 func load(space *storage.Space) (state, error) {
 	s := newState()
 	if v, found, err := space.Get(nil, []byte{keyCounters}); err != nil {
@@ -46,7 +46,7 @@ func load(space *storage.Space) (state, error) {
 	s.groups = catalog.GroupsOf(s.tables)
 	for _, r := range s.roles {
 		for i, d := range r.Defaults {
-			if d.Schema != 0 && d.Database == 0 { // they were once stored without their database
+			if d.Schema != 0 && d.Database == 0 { // older versions did not store the database
 				r.Defaults[i].Database = s.schemaByID(d.Schema).Scope().Database
 			}
 		}
@@ -55,7 +55,7 @@ func load(space *storage.Space) (state, error) {
 	return s, nil
 }
 
-// scan calls fn for each key of a kind, in order; the key comes without its kind.
+// scanPrefix calls fn, in key order, for each key with the given prefix byte. The key is passed without the prefix.
 func scan(space *storage.Space, kind byte, fn func(key, value []byte) error) error {
 	it, err := space.NewIterator([]byte{kind}, []byte{kind + 1})
 	if err != nil {

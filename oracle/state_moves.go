@@ -9,14 +9,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// source says where a batch leaves from.
+// batchSource is the source partition and table that all ids of a batch share.
 type source struct {
 	partition object.PartitionID
 	table     object.TableID
 }
 
-// beginMoves logs the intent to move ids. Ids of one table and one source become
-// one batch, or several where there are many.
+// beginMoves records the intent to move ids. Ids with the same table and source form one batch, or several if they
+// exceed the batch size.
 func (t *tx) beginMoves(c *beginMoves) []intent {
 	answers := make([]intent, len(c.ids))
 	each := maxBatchObjects
@@ -60,10 +60,11 @@ func (t *tx) beginMoves(c *beginMoves) []intent {
 	return answers
 }
 
-// batchBounds returns a function that tells how many ids of a table, or of groups, one batch may have. A partition looks for
-// the rows of each group in each table that shares them, all in one entry of its log.
+// batchBounds returns a function that computes the maximum number of ids per batch for a table id or placement
+// group id. The limit is lower for placement groups, because the partition scans every table that shares them for
+// each group, all within one log entry.
 func (t *tx) batchBounds() func(object.TableID) int {
-	var members map[object.TableID]int // counted when the first groups are asked about
+	var members map[object.TableID]int // tables per placement group id; built on first use
 	return func(id object.TableID) int {
 		if t.tables[id] != nil {
 			return maxBatchObjects
@@ -78,7 +79,7 @@ func (t *tx) batchBounds() func(object.TableID) int {
 	}
 }
 
-// reasonAt returns the nth of reasons, if there are any.
+// reasonAt returns the nth reason as a one-element slice, or nil if there are no reasons.
 func reasonAt(reasons []string, n int) []string {
 	if reasons == nil {
 		return nil
@@ -86,17 +87,16 @@ func reasonAt(reasons []string, n int) []string {
 	return reasons[n : n+1]
 }
 
-// beginnable reports whether all of a request can be begun, which is when none of its
-// ids is busy with something else, and there is room; where not, it fills in the
-// answers. A request that is begun while there is room for one batch may exceed it: its
-// own size is bounded, and it need not wait until a number of batches have ended at once.
+// canBeginAll reports whether all moves of a request can start: no id is busy and there is capacity for a batch. If
+// not, it fills in answers. A request may exceed the batch limit as long as one batch fits. Its own size is
+// bounded, and this saves it from waiting until many batch slots are free at the same time.
 func (t *tx) beginnable(c *beginMoves, answers []intent) bool {
 	room := t.room()
 	waits := false
 	for i := range c.ids {
 		from, answer := t.whereFrom(c, i)
 		if b := t.busyIn(c.ids[i]); answer.busy && b != nil && b.from == c.to {
-			t.cancel(c.ids[i], b) // it is wanted where it comes from
+			t.cancel(c.ids[i], b) // moving back to the source cancels the in-flight move
 		}
 		waits = waits || answer.busy || from != 0 && !room
 		answers[i] = intent{move: answer.move, busy: true}
@@ -104,7 +104,8 @@ func (t *tx) beginnable(c *beginMoves, answers []intent) bool {
 	return !waits
 }
 
-// whereFrom returns the partition that the nth id has to leave, or else the answer.
+// moveSource returns the partition that the nth id must leave. If no new move is needed or possible, it returns 0
+// and the result for that id.
 func (t *tx) whereFrom(c *beginMoves, n int) (object.PartitionID, intent) {
 	id := c.ids[n]
 	table := t.placed(id.Table())
@@ -119,7 +120,7 @@ func (t *tx) whereFrom(c *beginMoves, n int) (object.PartitionID, intent) {
 		case b.step == discardStep && b.to == c.to:
 			return 0, intent{result: catalog.AlreadyThere}
 		case !b.release && b.to == c.to && (c.pin == catalog.KeepPins || c.pin == b.pin):
-			return 0, intent{move: b.move} // who wants it pinned there, or not pinned, has that done when it is there
+			return 0, intent{move: b.move} // join the in-flight move; a different pin mode must wait for it
 		}
 		return 0, intent{move: b.move, busy: true}
 	}
@@ -143,19 +144,18 @@ func (t *tx) whereFrom(c *beginMoves, n int) (object.PartitionID, intent) {
 	return from, intent{}
 }
 
-// byPolicy reports whether a policy has asked for moves by itself.
+// requestedByPolicy reports whether a placement policy, rather than a user, initiated a move.
 func byPolicy(o *catalog.Origin) bool { return o.User == "" && o.Policy != "" }
 
-// rests reports whether an object has been moved too short a time ago for a policy to
-// move it.
+// inCooldown reports whether an object was moved too recently for a placement policy to move it again.
 func (c *beginMoves) rests(table *catalog.Table, r *residence) bool {
 	cooldown := table.Rules.Budget.Cooldown
 	return cooldown > 0 && byPolicy(&c.origin) && r.known && r.newest.From != 0 &&
 		c.at-toMicro(r.newest.At) < cooldown.Microseconds()
 }
 
-// pinInPlace pins the nth id where it is, or ends its pin. It reports whether an entry was
-// made for that: of an id of which nobody knows whether it has an object.
+// pinInPlace pins or unpins the nth id at its current location. It reports whether it created a directory entry, in
+// which case it is unknown whether the object exists.
 func (t *tx) pinInPlace(c *beginMoves, n int) (made bool) {
 	id := c.ids[n]
 	r := t.residence(id)
@@ -164,7 +164,7 @@ func (t *tx) pinInPlace(c *beginMoves, n int) (made bool) {
 		return false
 	}
 	home := t.home(id)
-	if !pin && r.Partition == home { // an object at its home needs no entry
+	if !pin && r.Partition == home { // an object at its home needs no directory entry
 		t.deleteEntry(id, &r)
 		t.updates = append(t.updates, Update{ID: id, Location: object.Location{Partition: home, Version: object.LocationVersion(t.tick())}})
 		return false
@@ -182,7 +182,7 @@ func (t *tx) pinInPlace(c *beginMoves, n int) (made bool) {
 	return made
 }
 
-// newBatch makes a batch; nil if there is no room for one.
+// newBatch creates a batch, or returns nil if the batch limit is reached.
 func (t *tx) newBatch(from source, to object.PartitionID) *batch {
 	if !t.room() {
 		return nil
@@ -205,7 +205,7 @@ func (t *tx) makeBatch(from source, to object.PartitionID) *batch {
 	return b
 }
 
-// join puts an id into a batch, if there is room.
+// addToBatch adds an id to b. The result is busy if b is nil or full.
 func (t *tx) join(b *batch, id object.ID, reason ...string) intent {
 	if b == nil || len(b.ids) >= maxBatchObjects {
 		return intent{busy: true}
@@ -216,8 +216,8 @@ func (t *tx) join(b *batch, id object.ID, reason ...string) intent {
 	return intent{move: b.move, begun: true}
 }
 
-// beginReleases logs the intent to drop entries. It returns how many; the others
-// have no entry, are busy, or there is no room.
+// beginReleases records the intent to remove directory entries and returns the number of ids accepted. It skips ids
+// that have no entry, are busy, or exceed the batch limits.
 func (t *tx) beginReleases(c *beginReleases) int {
 	batches := make(map[source]*batch)
 	var order []*batch
@@ -250,8 +250,8 @@ func (t *tx) beginReleases(c *beginReleases) int {
 	return n
 }
 
-// finish ends a batch. What is gone from its source has arrived. What there was no room for follows in a batch that the same entry
-// begins, so that it stays intended; so is it that copies are discarded.
+// finish ends a batch whose departed objects have arrived. In the same log entry it creates follow-up batches for
+// objects that did not fit and for copies that must be discarded, so that the remaining work stays recorded.
 func (t *tx) finish(c *finish) {
 	b := t.batches[c.move]
 	if b == nil || b.done || len(c.fates) != len(b.ids) {
@@ -293,7 +293,7 @@ func (t *tx) finish(c *finish) {
 	t.Forgettable += uint64(moved)
 	t.unfinished--
 	t.changed = true
-	if b.release || b.step == discardStep { // nothing is to be settled
+	if b.release || b.step == discardStep { // the source has nothing to clean up
 		delete(t.batches, b.move)
 		t.b.Delete(numberKey(keyBatch, uint64(b.move)))
 		return
@@ -308,14 +308,15 @@ func (t *tx) finish(c *finish) {
 		}
 	}
 	t.finished = append(t.finished, f)
-	if moved+missing+stopped > 0 { // else it was a step of a large group: the last one tells of all
+	if moved+missing+stopped > 0 { // intermediate copy steps are left out of the move history
 		t.remember(b, c, moved, missing, stopped)
 	}
 	b.done, b.ids, b.reasons = true, nil, nil
 	t.saveBatch(b)
 }
 
-// follow puts an id into a batch that follows another, and returns it. It is made where next is nil.
+// addToFollowUp adds an id to next, a follow-up batch of before, and returns next. It creates the batch if next is
+// nil.
 func (t *tx) follow(next, before *batch, id object.ID, from, to object.PartitionID, s groupStep, reason ...string) *batch {
 	if next == nil {
 		next = t.makeBatch(source{from, before.table}, to)
@@ -325,8 +326,8 @@ func (t *tx) follow(next, before *batch, id object.ID, from, to object.Partition
 	return next
 }
 
-// relocate writes the directory's entry of the nth id of a batch, which has left its
-// source. A release ends pin and history with the entry.
+// relocate updates the directory entry of the nth id of a batch after the object has left its source. A release
+// deletes the entry, including its pin and history.
 func (t *tx) relocate(b *batch, n int, at int64) {
 	id := b.ids[n]
 	r := t.residence(id)
@@ -336,7 +337,7 @@ func (t *tx) relocate(b *batch, n int, at int64) {
 	case b.to == 0:
 		u.Gone = true
 		t.deleteEntry(id, &r)
-	case b.to == home && !pinned: // an object at its home needs no entry
+	case b.to == home && !pinned: // an object at its home needs no directory entry
 		t.deleteEntry(id, &r)
 	default:
 		u.Kept = b.to == home
@@ -347,7 +348,7 @@ func (t *tx) relocate(b *batch, n int, at int64) {
 	t.updates = append(t.updates, u)
 }
 
-// remember keeps what became of a move, and forgets the oldest.
+// addToMoveHistory records a finished move and removes the oldest records beyond maxHistory.
 func (t *tx) remember(b *batch, c *finish, moved, missing, cancelled int) {
 	m := catalog.Move{
 		Version: b.move, Table: b.table, From: b.from, To: b.to, State: catalog.MoveDone,
@@ -369,7 +370,7 @@ func (t *tx) remember(b *batch, c *finish, moved, missing, cancelled int) {
 	}
 }
 
-// settled forgets finished moves.
+// removeCleanedUpMoves deletes finished batches whose source has cleaned up.
 func (t *tx) settled(c *settled) {
 	for _, move := range c.moves {
 		if b := t.batches[move]; b != nil && b.done {

@@ -11,10 +11,10 @@ import (
 
 const maxSchemas = 10000
 
-// checkSchema refuses a description that the state machine should not keep.
+// checkSchema rejects a malformed schema descriptor.
 func checkSchema(c *catalog.SchemaChange) error {
 	if c.Schema.Name == "" || len(c.Schema.Name) > maxRoleName || c.Schema.Dropped {
-		return pgerror.New(pgerror.InternalError, "the description of a schema is malformed")
+		return pgerror.New(pgerror.InternalError, "schema descriptor is malformed")
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
 		case next.Database != 0 && t.definitions[next.Database] == nil:
 			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
 		case next.ID == 0 && len(t.schemas) >= maxSchemas:
-			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "there are %d schemas already, and there can be no more", len(t.schemas))
+			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", len(t.schemas))
 		case next.ID == 0:
 			r.Err = t.mayOwn(c.Change.Owner)
 		}
@@ -75,7 +75,6 @@ func (t *tx) changeSchema(c *changeSchema) schemaAnswer {
 	})
 }
 
-// leaving reports whether a schema is being dropped.
 func (t *tx) leaving(id object.OID) bool {
 	for _, j := range t.jobs {
 		if j.Phase == phaseFence && slices.Contains(j.Schemas, id) {
@@ -85,7 +84,7 @@ func (t *tx) leaving(id object.OID) bool {
 	return false
 }
 
-// standingSchemas are those that are not being dropped.
+// liveSchemas returns the schemas that are not being dropped, by OID.
 func (t *tx) standingSchemas() map[object.OID]*catalog.Schema {
 	standing := schemasByID(t.schemas)
 	for _, j := range t.jobs {
@@ -106,7 +105,7 @@ func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
 	return byID
 }
 
-// schemaStands refuses a table in a schema that is gone, or is going.
+// checkSchemaExists returns an error if the schema was dropped or is being dropped.
 func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 	if t.schemaByID(id) == nil || t.leaving(id) {
 		return errSchemaChanged()
@@ -114,8 +113,8 @@ func (t *tx) schemaStands(id object.OID) *pgerror.Error {
 	return nil
 }
 
-// emptied returns the schemas that a drop removes. There must be nothing in them but what goes
-// with them; busy where a table may be on its way in, or out.
+// schemasToDrop returns the schemas that a drop removes. They must contain only objects that the same drop removes.
+// It reports busy if they contain a fenced table, which may be moving into or out of the schema.
 func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error, busy bool) {
 	if t.orphansSchema(d) {
 		return nil, errSchemaChanged(), false
@@ -153,7 +152,7 @@ func (t *tx) emptied(d *catalog.Drop) (schemas []object.OID, err *pgerror.Error,
 	return schemas, err, false
 }
 
-// orphansSchema reports whether a drop takes a database and leaves a schema of it.
+// orphansSchema reports whether a drop removes a database but leaves one of its schemas.
 func (t *tx) orphansSchema(d *catalog.Drop) bool {
 	for _, ref := range d.Definitions {
 		if x := t.definitions[ref.OID]; x == nil || x.Class != catalog.DatabaseClass {
@@ -188,7 +187,7 @@ func (t *tx) removeSchemas(ids []object.OID) {
 	}
 }
 
-// forgetSchema stores that there is no schema of an id any more.
+// forgetSchema deletes a schema from storage. For a predefined schema it stores a tombstone instead.
 func (t *tx) forgetSchema(id object.OID) {
 	if id >= firstOID {
 		t.delete(schemaKey(id))

@@ -9,18 +9,18 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Bounds of descriptions.
+// Limits on partition labels and placement policy options.
 const (
 	maxLabels      = 64
-	maxLabelLength = 200 // of a name, and of a value
+	maxLabelLength = 200 // bytes per label name and per label value
 	maxOptions     = 256
-	maxOptionsSize = 64 << 10 // of all names and values together
+	maxOptionsSize = 64 << 10 // total bytes of all option names and values
 )
 
-// checkPolicy refuses descriptions that the state machine should not keep.
+// checkPolicy rejects placement policies that are incomplete or too large to store.
 func checkPolicy(c *catalog.PolicyChange) error {
 	if c.Policy.Name == "" || !c.Drop && c.Policy.Program == "" {
-		return pgerror.New(pgerror.InternalError, "the description of a policy is incomplete")
+		return pgerror.New(pgerror.InternalError, "placement policy descriptor is incomplete")
 	}
 	size := len(c.Policy.Name) + len(c.Policy.Program) + len(c.Policy.SHA256)
 	for name, value := range c.Policy.Options {
@@ -28,22 +28,22 @@ func checkPolicy(c *catalog.PolicyChange) error {
 	}
 	if len(c.Policy.Options) > maxOptions || size > maxOptionsSize {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "placement policy \"%s\" has %d options of %d bytes", c.Policy.Name, len(c.Policy.Options), size).
-			WithHint("A policy can have %d options of %d bytes together.", maxOptions, maxOptionsSize)
+			WithHint("A placement policy can have at most %d options, totalling at most %d bytes.", maxOptions, maxOptionsSize)
 	}
 	return nil
 }
 
-// checkLimits refuses limits that the state machine should not keep.
+// checkLimits rejects partition limits that are invalid or too large to store.
 func checkLimits(l *catalog.PartitionLimits) error {
 	if l.Capacity < 0 {
 		return pgerror.New(pgerror.InvalidParameterValue, "the capacity of a partition cannot be %d bytes", l.Capacity)
 	}
 	if len(l.Labels) > maxLabels {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a partition can have %d labels, not %d", maxLabels, len(l.Labels))
+		return pgerror.New(pgerror.ProgramLimitExceeded, "a partition can have at most %d labels, not %d", maxLabels, len(l.Labels))
 	}
 	for name, value := range l.Labels {
 		if len(name) > maxLabelLength || len(value) > maxLabelLength {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "the names and values of labels can have %d bytes, not %d", maxLabelLength, max(len(name), len(value)))
+			return pgerror.New(pgerror.ProgramLimitExceeded, "label names and values can have at most %d bytes, not %d", maxLabelLength, max(len(name), len(value)))
 		}
 	}
 	return nil
@@ -51,12 +51,12 @@ func checkLimits(l *catalog.PartitionLimits) error {
 
 func comparePolicy(p catalog.Policy, name string) int { return cmp.Compare(p.Name, name) }
 
-// policy finds a policy that is a program.
+// policy returns the index of the named plugin placement policy, or the index at which to insert it.
 func (s *state) policy(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(s.policies, name, comparePolicy)
 }
 
-// policyExists refuses a table whose policy is a program that the catalog does not have.
+// checkPolicyExists rejects a placement that names a plugin placement policy that is not in the catalog.
 func (s *state) policyExists(p *catalog.Placement) *pgerror.Error {
 	if _, found := s.policy(p.Policy); p.Program && !found {
 		return noPolicy(p.Policy)
@@ -113,7 +113,8 @@ func (t *tx) changePolicy(c *changePolicy) schemaAnswer {
 	})
 }
 
-// refusePolicy refuses a change that was made from another version of the policy.
+// validatePolicyChange rejects a change that conflicts with the current version of the placement policy or exceeds
+// maxPolicies.
 func (t *tx) refusePolicy(c *catalog.PolicyChange, at int, found bool) *pgerror.Error {
 	name := c.Policy.Name
 	switch {
@@ -124,13 +125,13 @@ func (t *tx) refusePolicy(c *catalog.PolicyChange, at int, found bool) *pgerror.
 	case !found && c.Drop:
 		return noPolicy(name)
 	case !found && len(t.policies) >= maxPolicies:
-		return pgerror.New(pgerror.ProgramLimitExceeded, "there are %d policies already, and there can be no more", len(t.policies))
+		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d placement policies", len(t.policies))
 	}
 	return nil
 }
 
-// policyMayReturn reports whether a change of a table that has left the policy may be
-// taken back.
+// policyNeededForRollback reports whether an unfinished ALTER TABLE is switching a table away from the placement
+// policy. A rollback would need the policy again.
 func (s *state) policyMayReturn(name string) bool {
 	for _, j := range s.jobs {
 		if j.Kind == jobAlter && j.Phase < phaseInstall && usesPolicy(j.Base, name) && !usesPolicy(j.Table, name) {
@@ -140,7 +141,7 @@ func (s *state) policyMayReturn(name string) bool {
 	return false
 }
 
-// policyUsed refuses to drop a policy that places objects of a table.
+// checkPolicyUnused returns an error if a table uses the placement policy, which then cannot be dropped.
 func (s *state) policyUsed(name string) *pgerror.Error {
 	var tables []string
 	for _, t := range s.tables {
@@ -152,7 +153,7 @@ func (s *state) policyUsed(name string) *pgerror.Error {
 		return nil
 	}
 	slices.Sort(tables)
-	const most = 20 // that are named
+	const most = 20 // maximum number of tables listed in the error
 	more := ""
 	if len(tables) > most {
 		tables, more = tables[:most], " and others"

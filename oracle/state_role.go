@@ -10,31 +10,31 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Bounds of roles.
+// Limits on roles.
 const (
 	maxRoleName    = 63
 	maxSecret      = 1 << 10
-	maxMemberships = 1000 // of one role
+	maxMemberships = 1000 // memberships per role
 )
 
-// checkRoles refuses roles that the state machine should not keep.
+// checkRoles rejects roles that are malformed or too large to store.
 func checkRoles(c *catalog.RoleChange) error {
 	for _, r := range c.Set {
 		if r.Name == "" || len(r.Name) > maxRoleName || len(r.Secret) > maxSecret {
-			return pgerror.New(pgerror.InternalError, "the description of a role is malformed")
+			return pgerror.New(pgerror.InternalError, "role descriptor is malformed")
 		}
 		if len(r.Comment) > maxComments {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "the comment on a role can take %d bytes, not %d", maxComments, len(r.Comment))
+			return pgerror.New(pgerror.ProgramLimitExceeded, "the comment on a role can have at most %d bytes, not %d", maxComments, len(r.Comment))
 		}
 		grants := 0
 		for _, d := range r.Defaults {
 			grants += 1 + len(d.ACL)
 		}
 		if grants > maxGrants {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "a role can have %d default privileges, not %d", maxGrants, grants)
+			return pgerror.New(pgerror.ProgramLimitExceeded, "a role can have at most %d default privileges, not %d", maxGrants, grants)
 		}
 		if len(r.MemberOf) > maxMemberships {
-			return pgerror.New(pgerror.ProgramLimitExceeded, "a role can be a member of %d others, not of %d", maxMemberships, len(r.MemberOf))
+			return pgerror.New(pgerror.ProgramLimitExceeded, "a role can be a member of at most %d roles, not %d", maxMemberships, len(r.MemberOf))
 		}
 	}
 	return nil
@@ -45,10 +45,10 @@ func (s *state) loadRole(_, v []byte) error {
 	if err := format.Unmarshal(v, &r); err != nil {
 		return err
 	}
-	if object.OID(r.ID) < firstOID { // it replaces one; these come first
+	if object.OID(r.ID) < firstOID { // replaces a predefined role; these are loaded first
 		s.roles = catalog.WithRole(s.roles, r)
 	} else {
-		s.roles = append(s.roles, r) // load sorts them
+		s.roles = append(s.roles, r) // loadState sorts the roles afterwards
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (t *tx) changeRoles(c *changeRoles) schemaAnswer {
 	})
 }
 
-// prepareRoles returns what makes a change of roles, or why it cannot be made.
+// prepareRoles validates a change of roles and returns a function that applies it, or an error.
 func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerror.Error) {
 	first := t.NextOID
 	next, changed, failure := c.Apply(t.roles, func() object.RoleID { return object.RoleID(t.newOID()) }, t.tick)
@@ -83,7 +83,7 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 		settings, failure = c.ApplySettings(t.settings)
 	}
 	if failure == nil && len(next) > maxRoles {
-		failure = pgerror.New(pgerror.ProgramLimitExceeded, "there can be no more than %d roles", maxRoles)
+		failure = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d roles", maxRoles)
 	}
 	if failure != nil {
 		t.NextOID = first
@@ -103,10 +103,11 @@ func (t *tx) prepareRoles(c *catalog.RoleChange) (install func(), failure *pgerr
 	}, nil
 }
 
-// Settings know a database by its name. None may stay behind when it gives up the name: they would hold for the next one
-// that has it.
+// Settings refer to a database by name. No setting may remain when a database is renamed or dropped, because it
+// would apply to the next database with that name.
 
-// lostDatabase reports whether the database that a setting is meant for has given up its name.
+// databaseRenamedOrDropped reports whether the database that a setting is meant for no longer has the name in the
+// setting.
 func (t *tx) lostDatabase(c catalog.SettingChange) bool {
 	return c.Of != 0 && (t.definitions[c.Of] == nil || t.definitions[c.Of].Name != c.Database)
 }
@@ -116,19 +117,19 @@ func (t *tx) hasSettings(d *catalog.Definition) bool {
 	return d.Class == catalog.DatabaseClass && slices.ContainsFunc(t.settings, func(s catalog.Setting) bool { return s.Database == d.Name })
 }
 
-// defaultsStand refuses default privileges that name a database, a schema or a role that is gone.
+// checkDefaultPrivileges rejects default privileges that refer to a dropped database, schema or role.
 func (t *tx) defaultsStand(roles []catalog.Role) *pgerror.Error {
 	for i := range roles {
 		for _, d := range roles[i].Defaults {
 			if d.Database != 0 && t.definitions[d.Database] == nil || d.Schema != 0 && t.schemaStands(d.Schema) != nil || !t.rolesIn(d.ACL) {
-				return pgerror.New(pgerror.SerializationFailure, "what the default privileges of role \"%s\" name was dropped by another statement", roles[i].Name)
+				return pgerror.New(pgerror.SerializationFailure, "an object named in the default privileges of role \"%s\" was dropped by another statement", roles[i].Name)
 			}
 		}
 	}
 	return nil
 }
 
-// removeDefaults removes the default privileges of schemas and databases that are gone.
+// removeDefaults removes the default privileges that refer to the dropped schemas and databases in gone.
 func (t *tx) removeDefaults(gone map[object.OID]bool) {
 	inGone := func(d catalog.Defaults) bool { return gone[d.Schema] || gone[d.Database] }
 	var roles []catalog.Role
@@ -147,9 +148,8 @@ func (t *tx) removeDefaults(gone map[object.OID]bool) {
 	}
 }
 
-// rolesNeeded refuses to drop roles that own something, or that an access control list, a default
-// privilege or a policy of row level security names:
-// the catalog that the drop was planned with did not know of it.
+// checkRolesUnused rejects dropping roles that own an object or appear in an access control list, a default
+// privilege or a row security policy. Such a dependency was added after the drop was planned.
 func (t *tx) rolesNeeded(drop []catalog.Role) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
@@ -157,7 +157,7 @@ func (t *tx) rolesNeeded(drop []catalog.Role) *pgerror.Error {
 	needed := t.mentionedRoles()
 	for i := range drop {
 		if needed[drop[i].ID] {
-			return pgerror.New(pgerror.SerializationFailure, "role \"%s\" was given something by another statement", drop[i].Name)
+			return pgerror.New(pgerror.SerializationFailure, "another statement created a dependency on role \"%s\"", drop[i].Name)
 		}
 	}
 	return nil

@@ -11,31 +11,32 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// request is a schema change as its sender sees it.
+// requestRecord is the stored status and outcome of a schema change request. It makes retries idempotent.
 type request struct {
 	Sequence uint64         `json:"sequence"`
 	ID       RequestID      `json:"id"`
-	Job      uint64         `json:"job"` // 0 where nothing is to be waited for
+	Job      uint64         `json:"job"` // the job to wait for; 0 if there is none
 	Done     bool           `json:"done"`
-	Created  bool           `json:"created"`          // CreateTable made the table
-	Voided   uint64         `json:"voided,omitempty"` // as in tx
+	Created  bool           `json:"created"`          // CreateTable created a new table
+	Voided   uint64         `json:"voided,omitempty"` // see applyContext.voided
 	Table    object.TableID `json:"table,omitempty"`
-	Numbers  *numbers       `json:"numbers,omitempty"` // that a draft was given
-	Stale    bool           `json:"stale,omitempty"`   // it was prepared from an older catalog
+	Numbers  *numbers       `json:"numbers,omitempty"` // start of the OIDs and versions reserved by a claim
+	Stale    bool           `json:"stale,omitempty"`   // the transaction was prepared against an outdated catalog
 	Err      *pgerror.Error `json:"err,omitempty"`
 }
 
-// schemaAnswer is what Apply returns for a schema change.
+// schemaChangeResult is the result of applying a schema change command.
 type schemaAnswer struct {
 	request request
-	// busy says that another change of the table is under way: send again when it
-	// has ended. Nothing was noted of the request.
+	// busy means that a conflicting change is in progress. The request was not recorded, and must be proposed again
+	// after that change ends.
 	busy bool
-	// holder is the draft that a claim waits for.
+	// holder is the catalog transaction that blocks a claim, if any.
 	holder object.TransactionID
 }
 
-// schemaChange runs fn unless the request was seen before.
+// schemaChange runs fn and records the outcome. For a request that was already recorded, it returns the stored
+// outcome instead.
 func (t *tx) schemaChange(id RequestID, fn func(r *request) (busy bool)) schemaAnswer {
 	if r := t.requests[id]; r != nil {
 		return schemaAnswer{request: *r}
@@ -50,7 +51,7 @@ func (t *tx) schemaChange(id RequestID, fn func(r *request) (busy bool)) schemaA
 	t.requests[id] = r
 	t.order = append(t.order, r)
 	t.saveRequest(r)
-	if len(t.order) > maxRequests { // those that are not done are fewer: at most one for each job
+	if len(t.order) > maxRequests { // a done request exists, because each job has at most one pending request
 		i := slices.IndexFunc(t.order, func(r *request) bool { return r.Done })
 		old := t.order[i]
 		t.order = slices.Delete(t.order, i, i+1)
@@ -70,7 +71,8 @@ func references(tables []*catalog.Table) []*catalog.Table {
 	return refs
 }
 
-// resolve finds the descriptors that references stand for.
+// resolve replaces references made by tableReferences with the full descriptors, if the catalog still has those
+// versions.
 func (s *state) resolve(refs []*catalog.Table) {
 	for i, ref := range refs {
 		if d := s.tables[ref.ID]; d != nil && d.Version == ref.Version {
@@ -83,8 +85,8 @@ func tableKey(id object.TableID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{keyTable}, uint32(id))
 }
 
-// tableStanding is who may use a table. It is stored apart from the descriptor, which may be large: one entry of the
-// log fences thousands of tables.
+// tableFenceState is a table's version, fence flag and fence holder. It is stored separately from the descriptor,
+// which may be large, because one log entry can fence thousands of tables.
 type tableStanding struct {
 	Version object.SchemaVersion `json:"version"`
 	Fenced  bool                 `json:"fenced"`
@@ -99,7 +101,8 @@ func standingKey(id object.TableID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{keyStanding}, uint32(id))
 }
 
-// stand makes a descriptor the table's present one that has a new version, and is fenced or not; all else stays.
+// setFenceState fences or unfences a table and gives it a new version, without rewriting its stored descriptor. It
+// returns the new descriptor.
 func (t *tx) stand(old *catalog.Table, fenced bool, holder object.TransactionID) *catalog.Table {
 	now, d := tableStanding{object.SchemaVersion(t.tick()), fenced, holder}, *old
 	now.give(&d)
@@ -110,7 +113,7 @@ func (t *tx) stand(old *catalog.Table, fenced bool, holder object.TransactionID)
 	return &d
 }
 
-// setTable makes a descriptor the table's present one.
+// setTable stores d as the table's current descriptor.
 func (t *tx) setTable(d *catalog.Table) {
 	t.tables[d.ID], t.numbers[d.OID] = d, d.ID
 	t.delete(standingKey(d.ID))
@@ -133,7 +136,8 @@ func (t *tx) removeTable(d *catalog.Table) {
 	t.regroup(d)
 }
 
-// initialise founds the cluster. A cluster that has its partitions keeps them.
+// initialise registers the partitions of a new cluster and distributes the slots among them. It does nothing if the
+// cluster is already initialised.
 func (t *tx) initialise(c *initialise) *pgerror.Error {
 	if t.Initialised {
 		return nil
@@ -156,7 +160,7 @@ func (t *tx) initialise(c *initialise) *pgerror.Error {
 
 func checkPartitions(partitions []catalog.Partition) *pgerror.Error {
 	if len(partitions) == 0 || len(partitions) > maxPartitions {
-		return pgerror.New(pgerror.InvalidParameterValue, "a cluster has 1 to %d partitions, not %d", maxPartitions, len(partitions))
+		return pgerror.New(pgerror.InvalidParameterValue, "a cluster must have between 1 and %d partitions, not %d", maxPartitions, len(partitions))
 	}
 	last := object.PartitionID(0)
 	for _, p := range partitions {
@@ -171,8 +175,8 @@ func checkPartitions(partitions []catalog.Partition) *pgerror.Error {
 	return nil
 }
 
-// nameTaken returns the refusal of a name that is in use; busy where the table
-// that has it is being changed, so that it may become free.
+// nameTaken returns an error if a name is in use. It reports busy if the name may become free, because it is only
+// reserved or its table is being changed.
 func (t *tx) nameTaken(name catalog.Name) (err *pgerror.Error, busy bool) {
 	id, taken := t.names[name]
 	if _, defined := t.defined[name]; defined {
@@ -201,7 +205,7 @@ func (t *tx) createTable(c *createTable) schemaAnswer {
 			r.Err = err
 			return false
 		case len(t.tables) >= maxTables:
-			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "there are %d tables already, and there can be no more", len(t.tables))
+			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d tables", len(t.tables))
 			return false
 		}
 		if r.Err = t.policyExists(&d.Placement); r.Err != nil {
@@ -244,7 +248,7 @@ func (t *tx) createTable(c *createTable) schemaAnswer {
 	})
 }
 
-// current returns the table that a reference means, or why it does not.
+// currentTable returns the table that ref identifies, or 40001 if the table was dropped, changed or fenced.
 func (t *tx) current(ref catalog.TableRef) (*catalog.Table, *pgerror.Error) {
 	d := t.tables[ref.ID]
 	if d == nil || d.Version != ref.Version || d.Fenced {
@@ -253,7 +257,7 @@ func (t *tx) current(ref catalog.TableRef) (*catalog.Table, *pgerror.Error) {
 	return d, nil
 }
 
-// fence makes a descriptor that no statement may start on.
+// fence stores a fenced copy of d with a new version, so that no new statement can use the table.
 func (t *tx) fence(d *catalog.Table) *catalog.Table {
 	f := *d
 	f.Version, f.Fenced = object.SchemaVersion(t.tick()), true
@@ -313,8 +317,8 @@ func (t *tx) alterTable(c *alterTable) schemaAnswer {
 		}
 		j := t.newJob(jobAlter, phaseFence, c.Request)
 		t.relate(j, &next)
-		// A table that has had entries for all its objects keeps them, and one whose
-		// objects lived where another rule put them gets entries.
+		// A table that has directory entries for all its objects keeps them. A static table whose placement changes
+		// needs its entries backfilled.
 		if stays := sameRule(&base.Placement, &next.Placement); !stays {
 			next.Placement.Static = false
 			next.Placement.Columns = nil
@@ -331,8 +335,8 @@ func (t *tx) alterTable(c *alterTable) schemaAnswer {
 	})
 }
 
-// rekey puts an empty table in the place of one whose rows get other keys. Only drafts do that: who made
-// the change inserts the rows.
+// rekey changes a table's primary key by replacing the table with an empty one. It is allowed only in a catalog
+// transaction, which must then insert the rows again.
 func (t *tx) rekey(c *alterTable) schemaAnswer {
 	return t.schemaChange(c.Request, func(r *request) (busy bool) {
 		base, err := t.current(c.Change.Base)
@@ -361,7 +365,7 @@ func (t *tx) rekey(c *alterTable) schemaAnswer {
 		t.ownSequences(base, &next, t.ownerOf(base.OID))
 		t.removeTable(base)
 		if r.Err = t.joinGroup(&next, t.ownerOf(base.OID)); r.Err != nil {
-			return false // the draft is as it was
+			return false // the failed step is discarded, so the transaction is unchanged
 		}
 		if g := &next.Placement.Group; g.Columns > 0 && g.ID == 0 {
 			g.ID = object.TableID(t.newOID())
@@ -373,14 +377,14 @@ func (t *tx) rekey(c *alterTable) schemaAnswer {
 	})
 }
 
-// securityStands reports whether all roles exist that policies are for.
+// rowSecurityRolesExist reports whether all roles named by the row security policies exist.
 func (t *tx) securityStands(s *catalog.RowSecurity) bool {
 	return !slices.ContainsFunc(s.Policies, func(p catalog.RowPolicy) bool {
 		return slices.ContainsFunc(p.Roles, func(r object.RoleID) bool { return r != privilege.Public && !t.roleExists(r) })
 	})
 }
 
-// sameRule reports whether objects without entries are where they were.
+// sameStaticPlacement reports whether two placements put objects without a directory entry in the same partitions.
 func sameRule(a, b *catalog.Placement) bool {
 	return a.Static == b.Static && slices.Equal(a.Columns, b.Columns)
 }
@@ -388,18 +392,18 @@ func sameRule(a, b *catalog.Placement) bool {
 func checkChange(base *catalog.Table, c *catalog.Change) *pgerror.Error {
 	next := c.Table
 	if len(next.Columns) < len(base.Columns) || !slices.Equal(next.PrimaryKey, base.PrimaryKey) {
-		return pgerror.NotSupported("changing the primary key of a table, or the places of its columns,")
+		return pgerror.NotSupported("changing the primary key or the column positions of a table")
 	}
 	for _, list := range [][]int{c.NotNull, c.Empty} {
 		for _, i := range list {
 			if i < 0 || i >= len(next.Columns) {
-				return pgerror.New(pgerror.InternalError, "a change names column %d of %d", i, len(next.Columns))
+				return pgerror.New(pgerror.InternalError, "table change refers to column %d, but the table has %d columns", i, len(next.Columns))
 			}
 		}
 	}
 	for _, i := range c.Checks {
 		if i < 0 || i >= len(next.Checks) {
-			return pgerror.New(pgerror.InternalError, "a change names constraint %d of %d", i, len(next.Checks))
+			return pgerror.New(pgerror.InternalError, "table change refers to constraint %d, but the table has %d constraints", i, len(next.Checks))
 		}
 	}
 	return nil
@@ -453,7 +457,8 @@ func (t *tx) truncate(c *truncate) schemaAnswer {
 	})
 }
 
-// fenceAll begins a job that takes tables away; nil where one is not current. The caller saves it.
+// fenceAll fences tables and starts a job that drops or truncates them. The caller must save the job. It returns
+// nil if refs is empty, or after setting r.Err if a reference is outdated.
 func (t *tx) fenceAll(kind jobKind, id RequestID, refs []catalog.TableRef, r *request) *job {
 	var tables []*catalog.Table
 	named := make(map[object.TableID]bool, len(refs))

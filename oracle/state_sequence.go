@@ -10,20 +10,20 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// sequence is what a sequence has given out. It is kept by catalog.Sequence.State; one that has given out
-// nothing is not there.
+// sequenceState tracks how far a sequence has been allocated. It is keyed by catalog.Sequence.State, and is not
+// stored until the sequence is first used.
 type sequence struct {
 	catalog.Position
-	// epoch counts how often the sequence was set: blocks of values of an older one are void.
+	// epoch counts how often the sequence was reset. Blocks from an earlier epoch are invalid.
 	epoch uint64
-	// holder is the cache that has taken blocks of values; manyHolders where several have.
+	// holder identifies the cache that has reserved blocks, or is manyHolders if several have.
 	holder uint64
 }
 
-// manyHolders is no cache's number.
+// manyHolders is the holder value for more than one cache. No cache has this id.
 const manyHolders = 1<<64 - 1
 
-// withHolder is what stands for two holders, of which each may be 0.
+// mergeHolders combines two holder values, each of which may be 0 for no holder.
 func withHolder(a, b uint64) uint64 {
 	if a != 0 && b != 0 && a != b {
 		return manyHolders
@@ -31,12 +31,12 @@ func withHolder(a, b uint64) uint64 {
 	return max(a, b)
 }
 
-// taken is the answer to an allocate.
+// sequenceAllocation is the result of allocateSequence: a block of values and the sequence's new state.
 type taken struct {
-	stale bool // there is no such sequence, or no such state
+	stale bool // the sequence was dropped, or its state was replaced
 	first int64
-	n     int64 // 0: there are no more values, or none were asked for
-	step  int64 // between them
+	n     int64 // number of values; 0 if exhausted or none were requested
+	step  int64 // increment between the values
 	sequence
 }
 
@@ -67,7 +67,8 @@ func (t *tx) removeSequence(state object.OID) {
 	}
 }
 
-// sequence finds what a sequence has given out.
+// sequence returns the definition and the state of a sequence. The definition is nil if the sequence does not exist
+// or has a different state OID.
 func (s *state) sequence(id, state object.OID) (d *catalog.Definition, now sequence) {
 	if d = s.definitions[id]; d == nil || d.Sequence == nil || d.Sequence.State != state {
 		return nil, now
@@ -79,7 +80,7 @@ func (s *state) sequence(id, state object.OID) (d *catalog.Definition, now seque
 	return d, now
 }
 
-// allocate takes a block of a sequence's values.
+// allocate reserves a block of sequence values.
 func (t *tx) allocate(c *allocate) taken {
 	d, s := t.sequence(c.sequence, c.state)
 	if d == nil || c.count == 0 || c.count > maxSequenceBlock {
@@ -94,7 +95,7 @@ func (t *tx) allocate(c *allocate) taken {
 	return answer
 }
 
-// restartSequence sets where a sequence stands.
+// restartSequence sets the position of a sequence and invalidates the blocks that nodes have reserved.
 func (t *tx) restartSequence(c *restartSequence) schemaAnswer {
 	return t.schemaChange(c.Request, func(r *request) bool {
 		d, s := t.sequence(c.Restart.Sequence, c.Restart.State)
@@ -109,7 +110,7 @@ func (t *tx) restartSequence(c *restartSequence) schemaAnswer {
 	})
 }
 
-// sequencesOf are the sequences that belong to columns of a table, ascending by number.
+// sequencesOf returns the sequences owned by the columns of a table, sorted by OID.
 func (t *tx) sequencesOf(table object.OID) (list []*catalog.Definition) {
 	if t.owned == nil {
 		t.owned = make(map[object.OID][]object.OID)
@@ -128,8 +129,8 @@ func (t *tx) sequencesOf(table object.OID) (list []*catalog.Definition) {
 	return list
 }
 
-// ownSequences makes the sequences that new columns of a table ask for, which belong to the table's owner.
-// Those whose columns are gone go, and all are in the table's schema.
+// syncOwnedSequences creates the sequences for a table's new serial columns, owned by owner. It also drops the
+// sequences of dropped columns and moves the others to the table's schema.
 func (t *tx) ownSequences(old, next *catalog.Table, owner object.RoleID) {
 	if old != nil {
 		t.followTable(old, next)
@@ -158,7 +159,7 @@ func (t *tx) followTable(old, next *catalog.Table) {
 	}
 }
 
-// makeSequence makes the sequence of a column. Where its name is taken it gets a number behind it.
+// makeSequence creates the sequence of a column. If the name is taken, it appends a number.
 func (t *tx) makeSequence(table *catalog.Table, column int, owner object.RoleID) object.OID {
 	c := &table.Columns[column]
 	d := catalog.Definition{Name: table.Name + "_" + c.Name + "_seq", Sequence: catalog.NewSequence(c.Type)}
@@ -177,12 +178,12 @@ func (t *tx) makeSequence(table *catalog.Table, column int, owner object.RoleID)
 	return d.OID
 }
 
-// relationNamed reports whether a table or a definition has a name, or is about to.
+// relationNamed reports whether a name is used by a table or a definition, or is reserved.
 func (t *tx) relationNamed(n catalog.Name) bool {
 	return t.names[n] != 0 || t.defined[n] != 0 || t.reserved(n, object.TransactionID{})
 }
 
-// restartSequences has the sequences of a table begin anew.
+// restartSequences resets the sequences of a table to their start values.
 func (t *tx) restartSequences(table *catalog.Table) {
 	for _, d := range t.sequencesOf(table.OID) {
 		next, s := *d, *d.Sequence
@@ -192,7 +193,7 @@ func (t *tx) restartSequences(table *catalog.Table) {
 	}
 }
 
-// standing tells where a sequence stands.
+// sequenceStatus returns the current state of a sequence without allocating values.
 func (m *Machine) standing(id, state object.OID) taken {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// viewStands refuses a view whose query reads what is gone: the catalog that it was made with was older.
-// It is busy where a table that the query reads is being changed.
+// checkViewDependencies rejects a view that reads a table or column that was dropped after the view was planned. It
+// reports busy if a table that the view reads is being changed.
 func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 	if d.View == nil || len(d.View.Names) == 0 {
 		return nil, false
@@ -21,13 +21,14 @@ func (t *tx) viewStands(d *catalog.Table) (err *pgerror.Error, busy bool) {
 		case table != nil && table.Fenced && table.ID != d.ID:
 			return nil, true
 		case table == nil, slices.ContainsFunc(n.Used, func(c int) bool { return c >= len(table.Columns) || table.Columns[c].Dropped }):
-			return pgerror.New(pgerror.SerializationFailure, "what view \"%s\" reads was dropped by another statement", d.Name), false
+			return pgerror.New(pgerror.SerializationFailure, "a table or column used by view \"%s\" was dropped by another statement", d.Name), false
 		}
 	}
 	return nil, false
 }
 
-// needsStand is viewStands, and the same for what defaults and policies have come to need. base is what the table was; nil: it is new.
+// checkDependencies runs checkViewDependencies, and the same checks for the new dependencies of column defaults and
+// row security policies. base is the previous descriptor, or nil for a new table.
 func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) {
 	base = cmp.Or(base, &catalog.Table{})
 	had := base.Needs()
@@ -44,7 +45,7 @@ func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) 
 		switch table := t.tableByOID(id); {
 		case table == nil:
 			return errDefinitionChanged(), false
-		case table.Fenced && table.Holder.IsZero(): // a job may be dropping it. A draft that does so would fail.
+		case table.Fenced && table.Holder.IsZero(): // a job may be dropping it; a catalog transaction that drops it would fail
 			return nil, true
 		}
 	}
@@ -61,7 +62,7 @@ func (t *tx) needsStand(d, base *catalog.Table) (err *pgerror.Error, busy bool) 
 	return t.viewStands(d)
 }
 
-// viewless refuses to drop tables that a view reads which stays.
+// checkNoDependentViews rejects dropping tables that a remaining view reads.
 func (t *tx) viewless(drop []catalog.TableRef) *pgerror.Error {
 	if len(drop) == 0 {
 		return nil
@@ -90,7 +91,8 @@ func tableSet(refs []catalog.TableRef) map[object.TableID]bool {
 	return set
 }
 
-// columnsUnread refuses to drop, or give other types to, columns that a view or another table's policy reads, and to take a key that a view needs.
+// checkColumnDependents rejects dropping or changing the type of columns that a view or another table's row
+// security policy reads. It also rejects changing a primary key that a view depends on.
 func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
 	var changed []int
 	for i := range base.Columns {
@@ -115,5 +117,5 @@ func (t *tx) columnsUnread(base, next *catalog.Table) *pgerror.Error {
 }
 
 func errNewReader(d *catalog.Table) *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "a view or policy that reads table \"%s\" was made by another statement", d.Name)
+	return pgerror.New(pgerror.SerializationFailure, "a view or policy that reads table \"%s\" was created by another statement", d.Name)
 }

@@ -15,17 +15,17 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Frames of a stream of updates: four bytes of length, one of kind, the payload.
-// On the wire: append only.
+// Frame kinds of the update stream. A frame consists of a four-byte length, a kind byte and the payload. The values
+// are part of the wire format, so add new ones only at the end.
 const (
-	frameHello     byte = iota + 1 // to the leader: the version of the catalog that the subscriber has
-	frameUpdates                   // new locations
-	frameCatalog                   // a delta
-	frameHeartbeat                 // the clock
-	frameNotLeader                 // the end; the leader's name
+	frameHello     byte = iota + 1 // sent to the leader; carries the subscriber's catalog version
+	frameUpdates                   // carries location updates
+	frameCatalog                   // carries a catalogDelta
+	frameHeartbeat                 // carries the oracle's logical clock
+	frameNotLeader                 // ends the stream; carries the leader's name
 )
 
-// Flags of an update. On the wire: append only.
+// Flags in the encoding of a LocationUpdate. They are part of the wire format, so add new ones only at the end.
 const (
 	updateGone byte = 1 << iota
 	updateKept
@@ -34,7 +34,7 @@ const (
 const (
 	maxStreamFrame   = 32 << 20
 	updatesPerFrame  = 1024
-	streamWriteLimit = 10 * time.Second // a subscriber that takes nothing for so long is dropped
+	streamWriteLimit = 10 * time.Second // a subscriber that blocks a write this long is disconnected
 )
 
 func writeStreamFrame(conn net.Conn, kind byte, payload []byte) error {
@@ -53,7 +53,7 @@ func readStreamFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n < 1 || n > maxStreamFrame {
-		return 0, nil, fmt.Errorf("%w: a frame of %d bytes", errMalformed, n)
+		return 0, nil, fmt.Errorf("%w: invalid frame length %d", errMalformed, n)
 	}
 	payload = make([]byte, n-1)
 	_, err = io.ReadFull(r, payload)
@@ -87,14 +87,14 @@ func decodeUpdates(b []byte) ([]Update, error) {
 	return updates, d.end()
 }
 
-// subscription is what one subscriber has been told.
+// subscription tracks the updates that have been sent to one subscriber.
 type subscription struct {
-	position uint64            // of the feed
-	has      *catalog.Snapshot // nil: nothing
+	position uint64            // position of the next update in the feed
+	has      *catalog.Snapshot // the subscriber's catalog; nil if it needs the full catalog
 }
 
-// serveUpdates streams updates to a subscriber as long as this replica leads. A
-// subscriber that is slow misses updates, never the catalog.
+// serveUpdates streams updates to a subscriber while this replica is the leader. A slow subscriber may miss
+// location updates, but never catalog changes.
 func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net.Conn) {
 	defer conn.Close()
 	if !s.enter() {
@@ -138,8 +138,8 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 	}
 }
 
-// tell writes what the subscriber has not been told yet. The catalog comes first:
-// an update may be of a table that is new.
+// sendUpdates writes all pending updates to a subscriber. The catalog is sent first, because a location update may
+// refer to a new table.
 func (s *Service) tell(conn net.Conn, sub *subscription) error {
 	if snap := s.machine.Snapshot(); sub.has != snap {
 		if sub.has == nil || sub.has.Version != snap.Version {
@@ -156,7 +156,7 @@ func (s *Service) tell(conn net.Conn, sub *subscription) error {
 	for {
 		updates, next, missed := s.machine.feed.since(sub.position, updatesPerFrame, nil)
 		if missed {
-			s.logger.Debug("a subscriber of location updates is slow and has missed some")
+			s.logger.Debug("slow subscriber missed location updates")
 		}
 		sub.position = next
 		if len(updates) == 0 {
@@ -168,15 +168,14 @@ func (s *Service) tell(conn net.Conn, sub *subscription) error {
 	}
 }
 
-// errNotLeader ends a subscription to a replica that does not lead.
-var errNotLeader = errors.New("oracle: the replica does not lead")
+// errNotLeader ends a subscription to a replica that is not the leader.
+var errNotLeader = errors.New("oracle: replica is not the leader")
 
-// errGap ends a subscription whose difference does not begin at this node's
-// catalog; the next one begins anew.
-var errGap = errors.New("oracle: a change of the catalog was missed")
+// errCatalogGap means that a delta is not based on this node's catalog version. It ends the subscription, and the
+// next subscription resynchronizes the catalog.
+var errGap = errors.New("oracle: missed a catalog change")
 
-// receive reads a stream of updates until it breaks. silence bounds the time
-// between two frames.
+// receive reads and applies the update stream until it fails. silence is the maximum time between two frames.
 func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duration) error {
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })

@@ -9,23 +9,23 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// vacancies know ranges of a table's ids in which the directory has no entry, so that new
-// ids which come in the order of their keys, or nearly so, are not looked for. They are
-// derived from the directory, and each replica may know others: setResidence tells of every
-// entry that is written, and an entry that goes only leaves more room.
+// emptyRanges tracks ranges of a table's ids that are known to have no directory entries. New ids that arrive
+// roughly in key order can then skip the directory lookup. The ranges are derived from the directory and may differ
+// between replicas. They stay correct because setDirectoryEntry reports every write, and deleting an entry cannot
+// make an empty range non-empty.
 type vacancies struct {
 	gaps []gap // disjoint, ascending
 }
 
-// gap is a range of ids without its ends; hi is "" where it has none.
+// idRange is the open interval of ids (lo, hi). An empty hi means that there is no upper bound.
 type gap struct{ lo, hi object.ID }
 
 const (
-	maxGaps   = 64  // of one table; the lowest are forgotten first
-	maxVacant = 256 // tables that vacancies are known of
+	maxGaps   = 64  // per table; the lowest ranges are evicted first
+	maxVacant = 256 // tables for which empty ranges are tracked
 )
 
-// find returns the gap that all ids from first to last are in; -1: none is known.
+// find returns the index of the empty range that contains all ids from first to last, or -1 if there is none.
 func (v *vacancies) find(first, last object.ID) int {
 	n := sort.Search(len(v.gaps), func(i int) bool { return v.gaps[i].lo >= first }) - 1
 	if n < 0 || v.gaps[n].hi != "" && v.gaps[n].hi <= last {
@@ -34,8 +34,8 @@ func (v *vacancies) find(first, last object.ID) int {
 	return n
 }
 
-// occupy notes that there may be entries from first to last, which are in one gap, or are
-// one id.
+// occupy records that the ids from first to last may have directory entries. They must be a single id or lie within
+// one empty range.
 func (v *vacancies) occupy(first, last object.ID) {
 	n := v.find(first, last)
 	if n < 0 {
@@ -51,8 +51,8 @@ func (v *vacancies) occupy(first, last object.ID) {
 	}
 }
 
-// adjacent reports whether b follows a as the next number of as many bytes does; nothing
-// comes between them that is worth to be remembered.
+// adjacent reports whether b equals a plus one, with both read as big-endian integers of the same length. The range
+// between such ids is not worth tracking.
 func adjacent(a, b object.ID) bool {
 	if len(a) != len(b) {
 		return false
@@ -64,7 +64,7 @@ func adjacent(a, b object.ID) bool {
 	return n >= 0 && b[n] == a[n]+1 && b[n] != 0 && a[:n] == b[:n]
 }
 
-// vacanciesOf returns those of a table.
+// emptyRangesOf returns the known-empty ranges of a table, loading them on first use.
 func (t *tx) vacanciesOf(table object.TableID) *vacancies {
 	v := t.vacant[table]
 	if v == nil {
@@ -76,7 +76,7 @@ func (t *tx) vacanciesOf(table object.TableID) *vacancies {
 	return v
 }
 
-// loadVacancies finds what there is behind the last entry of a table.
+// loadEmptyRanges returns a table's initial empty range, which covers all ids after its last directory entry.
 func (t *tx) loadVacancies(table object.TableID) *vacancies {
 	last, err := t.lastEntry(table)
 	if err != nil {
@@ -86,8 +86,8 @@ func (t *tx) loadVacancies(table object.TableID) *vacancies {
 	return &vacancies{gaps: []gap{{lo: last}}}
 }
 
-// lastEntry returns the greatest id of a table that has an entry; one below all ids where
-// there is none.
+// lastEntry returns the greatest id of a table that has a directory entry. If there is none, it returns an id below
+// all of the table's ids.
 func (t *tx) lastEntry(table object.TableID) (object.ID, error) {
 	none := object.NewID(table, nil)
 	t.savePage()
@@ -102,8 +102,8 @@ func (t *tx) lastEntry(table object.TableID) (object.ID, error) {
 	if err := it.Close(); err != nil {
 		return none, err
 	}
-	// Where keys differ in length, pages are not quite in the order of ids: a page that
-	// begins as the last one does may go on behind it. No other can.
+	// If keys differ in length, page order differs slightly from id order. A page whose key is a prefix of the last
+	// page's key may hold greater ids. No other page can.
 	greatest := none
 	for n := len(none) + 1; n <= len(last); n++ {
 		p, _ := t.open(last[:n])
@@ -116,14 +116,13 @@ func (t *tx) lastEntry(table object.TableID) (object.ID, error) {
 	return greatest, nil
 }
 
-// directoryRange is where the directory has the entries of a table.
+// directoryRange returns the storage key range of a table's directory entries.
 func directoryRange(table object.TableID) (lower, upper []byte) {
 	return append([]byte{keyDirectory}, object.NewID(table, nil)...), append([]byte{keyDirectory}, object.NewID(table+1, nil)...)
 }
 
-// runs divides assignments into those of ids of one table that follow each other as numbers
-// do: rows of one statement, as a rule. It yields the index of the first of a run and that
-// behind its last.
+// consecutiveRuns splits assignments into runs of numerically consecutive ids of one table, which are usually rows
+// of one statement. It yields the half-open index range of each run.
 func runs(items []catalog.Assignment) iter.Seq2[int, int] {
 	return func(yield func(from, to int) bool) {
 		for from, to := 0, 1; from < len(items); from, to = to, to+1 {
@@ -137,13 +136,14 @@ func runs(items []catalog.Assignment) iter.Seq2[int, int] {
 	}
 }
 
-// vacantRun reports whether no id of a run has an entry, for certain.
+// isRunKnownEmpty reports whether it is certain that no id of the run has a directory entry.
 func (t *tx) vacantRun(run []catalog.Assignment) bool {
 	first := run[0].ID
 	return t.placed(first.Table()) != nil && t.vacanciesOf(first.Table()).find(first, run[len(run)-1].ID) >= 0
 }
 
-// claim is vacantRun for a run that is about to get entries.
+// occupyRun is like isRunKnownEmpty, but also removes the run from the empty ranges because its ids are about to be
+// assigned.
 func (t *tx) claim(run []catalog.Assignment) bool {
 	vacant := t.vacantRun(run)
 	if vacant {

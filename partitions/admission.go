@@ -13,42 +13,42 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// admission is where commands enter the log of a group, on its leader: one after another, in
-// the order of the log. So it knows which of them have no outcome yet, and can tell
-// whoever computes something beside the log what was let in meanwhile (readSet). While
-// nobody does, a command costs two short looks at a list.
+// logAdmission is the single point through which the leader proposes commands to a Raft group's log. Commands pass
+// through it one at a time, in log order. It therefore knows which commands are in flight, and can tell an
+// evaluation on the leader about concurrent writes (see readSet). If no evaluation is running, the overhead is two
+// short list operations per command.
 type admission struct {
-	mu    sync.Mutex // guards what follows; held while a command is put into the group's queue
-	first uint64     // the number of open[head]
+	mu    sync.Mutex // guards the fields below; held while a command is enqueued in the Raft group
+	first uint64     // sequence number of inFlight[head]
 	head  int
-	open  []admitted // from the first that has no outcome on
+	open  []admitted // commands from the oldest unfinished one onward
 	reads []*readSet
-	aged  uint64 // counts latches
-	small uint64 // counts the commands that steps give way to
+	aged  uint64 // number of latches taken so far; gives each latch its age
+	small uint64 // number of admitted commands for which isSmall is true
 
 	pace pace
 }
 
-// admitted is a command in the log, or on its way there.
+// admittedCommand is a command that has been proposed to the log.
 type admitted struct {
 	partition object.PartitionID
-	body      command.Body // its sender's, who waits for the outcome; nil: writes tells
+	body      command.Body // owned by the waiting sender; nil after detach, then use writes
 	writes    writes
-	reliant   object.TransactionID // whose locks it relies on; zero: nobody's
+	reliant   object.TransactionID // transaction whose row locks the command depends on; zero if none
 	ended     bool
 }
 
-// entry is what one proposal has let in.
+// admittedEntry is a handle to the commands of one Raft proposal.
 type entry struct {
 	a        *admission
-	number   uint64 // of its first command
+	number   uint64 // sequence number of the first command
 	commands int
 	proposal replication.Proposal
-	began    time.Time // of a step of a large transaction; else zero
+	began    time.Time // set only for a step of a large transaction
 }
 
-// enter puts a command into the queue, behind all that were let in before. It waits while a
-// latch keeps it out. An error says that it is not in the log, and will not be. cost is that of state.Machine.Cost.
+// propose enqueues a command after all previously admitted ones. It waits while a latch blocks the command. After
+// an error, the command is not in the log and never will be. cost is the value of state.Machine.Cost.
 func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (entry, error) {
 	var began time.Time
 	if isStep(body, cost) {
@@ -71,8 +71,8 @@ func (a *admission) enter(ctx context.Context, g group, p object.PartitionID, en
 	return entry{a, a.note(p, body), 1, proposal, began}, nil
 }
 
-// enterJointly is enter of commands that are executed jointly. addressed are the same, and
-// may have one of the oracle in front.
+// proposeSingleEntry is like propose, for commands that execute atomically in one log entry. addressed holds the
+// same commands, optionally preceded by a command for the oracle.
 func (a *admission) enterJointly(ctx context.Context, g group, commands []jointCommand, addressed []replication.Addressed, cost time.Duration) (entry, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -82,8 +82,8 @@ func (a *admission) enterJointly(ctx context.Context, g group, commands []jointC
 	return a.put(g, commands, addressed, cost)
 }
 
-// enterEvaluated is enterJointly of commands, or of one, that rest on read sets. Where something of
-// these has changed since they were evaluated it reports false, and nothing is let in.
+// proposeEvaluated is like proposeSingleEntry, for one or more commands that were evaluated on the leader. If any
+// of the read sets has changed since the evaluation, it proposes nothing and returns false.
 func (a *admission) enterEvaluated(ctx context.Context, g group, commands []jointCommand, cost time.Duration, reads []*readSet) (e entry, ok bool, err error) {
 	addressed := make([]replication.Addressed, len(commands))
 	for i, c := range commands {
@@ -109,7 +109,7 @@ func (a *admission) enterEvaluated(ctx context.Context, g group, commands []join
 	return e, err == nil, err
 }
 
-// put queues commands that are executed jointly. mu is held.
+// enqueueSingleEntry enqueues commands that execute atomically in one log entry. The caller holds a.mu.
 func (a *admission) put(g group, commands []jointCommand, addressed []replication.Addressed, cost time.Duration) (entry, error) {
 	proposal, err := g.EnqueueJointly(addressed, cost)
 	if err != nil {
@@ -124,7 +124,7 @@ func (a *admission) put(g group, commands []jointCommand, addressed []replicatio
 	return e, nil
 }
 
-// note adds a command and returns its number. mu is held.
+// track records a command as in flight and returns its sequence number. The caller holds a.mu.
 func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
 	if len(a.open) == cap(a.open) && a.head > len(a.open)/2 {
 		n := copy(a.open, a.open[a.head:])
@@ -149,7 +149,7 @@ func (a *admission) note(p object.PartitionID, body command.Body) uint64 {
 	return n
 }
 
-// inherit adds a command that is in the queue of a state machine already.
+// trackQueued records as in flight a command that is already in a state machine's lock queue.
 func (a *admission) inherit(partition object.PartitionID, p *state.Pending) {
 	a.mu.Lock()
 	e := entry{a: a, number: a.note(partition, p.Body()), commands: 1}
@@ -157,14 +157,14 @@ func (a *admission) inherit(partition object.PartitionID, p *state.Pending) {
 	e.endAfter(p)
 }
 
-// relies reports whether a command that has no outcome yet relies on the locks of a transaction.
+// hasLockDependent reports whether an in-flight command depends on the row locks of owner.
 func (a *admission) relies(owner object.TransactionID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.ContainsFunc(a.open[a.head:], func(c admitted) bool { return c.reliant == owner })
 }
 
-// end notes that commands have an outcome, or never will.
+// finish removes commands from the in-flight list, once they have an outcome or can no longer get one.
 func (a *admission) end(number uint64, commands int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -183,8 +183,8 @@ func (a *admission) end(number uint64, commands int) {
 	}
 }
 
-// result waits for the outcome: what Propose returns, or ProposeJointly. A single command
-// that waits in the queue of the state machine has none yet: the caller calls endAfter then.
+// result waits for the outcome of the proposal. If a single command has to wait in the state machine's lock queue,
+// the outcome is a *state.Pending, and the caller must call finishAfter.
 func (e entry) result(ctx context.Context) (any, error) {
 	outcome, err := e.proposal.Result(ctx)
 	if !e.began.IsZero() {
@@ -194,7 +194,7 @@ func (e entry) result(ctx context.Context) (any, error) {
 	case waits:
 	case errors.Is(err, replication.ErrUndecided):
 		e.leave()
-		go func() { // it ends with the replica at the latest
+		go func() { // exits at the latest when the replica stops
 			outcome, _ := e.proposal.Result(context.Background())
 			if pending, waits := outcome.(*state.Pending); waits {
 				<-pending.Done()
@@ -207,8 +207,8 @@ func (e entry) result(ctx context.Context) (any, error) {
 	return outcome, err
 }
 
-// endAfter says that the sender does not wait any more for a command in the queue of the
-// state machine, which may be executed later.
+// finishAfter is called when the sender stops waiting for a command in the lock queue. The command may still
+// execute later, so it stays in flight until p is done.
 func (e entry) endAfter(p *state.Pending) {
 	select {
 	case <-p.Done():
@@ -224,7 +224,8 @@ func (e entry) endAfter(p *state.Pending) {
 
 func (e entry) end() { e.a.end(e.number, e.commands) }
 
-// leave says that the sender does not wait any more: the bodies are not to be used.
+// detach drops the references to the command bodies and keeps only their write sets. The bodies must not be used
+// after their sender has stopped waiting.
 func (e entry) leave() {
 	e.a.mu.Lock()
 	defer e.a.mu.Unlock()
@@ -234,7 +235,7 @@ func (e entry) leave() {
 	}
 }
 
-// writes are the objects that a command may change.
+// writeSet lists the objects and key spans that a command may change.
 type writes struct {
 	objects []object.ID
 	spans   []command.Span

@@ -10,18 +10,21 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// Commands that meet a lock in the log wait in the partition's queue, and the entry that ends the lock executes them all. So the
-// leader lets in only as many costly ones of a table as an entry has time for, until these have an outcome.
+// maxBacklog limits the total cost of a table's expensive commands that are in flight. Commands that hit a lock
+// wait in the partition's lock queue, and the log entry that releases the lock executes all of them. The leader
+// therefore admits only as many as one entry has time to execute.
 const maxBacklog = state.EntryCost / 2
 
-// backlog is what the costly commands cost that may be waiting in the queue of a partition.
+// lockQueueBacklog tracks, per table, the total cost of the expensive commands that may be waiting in a partition's
+// lock queue.
 type backlog struct {
 	mu     sync.Mutex
 	tables map[object.TableID]time.Duration // guarded by mu
 	less   signal
 }
 
-// add waits until there is room for a command, of whatever cost. After its outcome remove has to be called.
+// add waits until the table's backlog is below maxBacklog, then adds cost, however large. The caller must call
+// remove once the command has an outcome.
 func (b *backlog) add(ctx context.Context, table object.TableID, cost time.Duration) error {
 	for {
 		less := b.less.wait()
@@ -52,8 +55,8 @@ func (b *backlog) remove(table object.TableID, cost time.Duration) {
 	b.less.fire()
 }
 
-// backlogOf returns the table in whose backlog a command counts; 0: in none. It does not where it never waits in the queue, or where
-// those who do may be waiting for it.
+// backlogTable returns the table whose backlog a command counts against, or 0 if there is none. A command is exempt
+// if it is cheap, if it never waits in the lock queue, or if queued commands may be waiting for it.
 func backlogOf(body command.Body, cost time.Duration) object.TableID {
 	if cost < stepCost {
 		return 0

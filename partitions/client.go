@@ -17,39 +17,38 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Client sends commands and reads to the leaders of partitions. Its methods may
-// be called from many goroutines. A node has one.
+// Client sends commands and reads to partition leaders. It is safe for concurrent use. Each node has one Client.
 type Client struct {
 	cfg     ClientConfig
 	network Network
-	service *Service // nil where the node holds no replicas
+	service *Service // nil if the node holds no replicas
 	node    object.NodeID
 
 	counters  counters
-	sequence  atomic.Uint64 // of the last transaction
-	undecided sync.Map      // sequences of transactions whose outcome this node is about to decide
+	sequence  atomic.Uint64 // sequence number of the most recent transaction
+	undecided sync.Map      // sequence numbers of the undecided transactions that this node coordinates
 	sessions  sessions
 	crowds    crowds
 	rounds    rounds
 
-	mu         sync.RWMutex // guards what follows
+	mu         sync.RWMutex // guards the fields below
 	lanes      map[object.PartitionID]*lane
 	watches    map[object.NodeID]*watch
 	concluders map[object.PartitionID]*concluder
 	closed     bool
 
-	closing        <-chan struct{} // of closingContext
+	closing        <-chan struct{} // closingContext.Done()
 	closingContext context.Context
 	stop           context.CancelFunc
 	background     sync.WaitGroup
-	closers        chan struct{} // a token for each CloseCursor under way
-	loading        chan struct{} // of one place, which a load has while a batch of it is staged
+	closers        chan struct{} // semaphore that limits concurrent callAsync RPCs
+	loading        chan struct{} // semaphore of size one, held while a bulk load batch is staged
 
 	randMu sync.Mutex // guards cfg.Rand
 }
 
-// closesAtOnce bounds the CloseCursor calls to other nodes that are under way;
-// what is beyond is left to the cursors' idle time.
+// maxAsyncCalls limits the concurrent fire-and-forget RPCs, such as those of CloseCursor. Further calls are
+// dropped, and the remote cursor expires after its idle timeout.
 const (
 	closesAtOnce = 64
 	closeTimeout = 2 * time.Second
@@ -77,14 +76,14 @@ func (c ClientConfig) withDefaults() ClientConfig {
 	return c
 }
 
-// NewClient makes the node's client. service is the node's own, which is called
-// directly where it leads; nil where the node holds no replicas.
+// NewClient creates the node's client. service is the node's own Service, which the client calls directly for local
+// replicas. It is nil if the node holds no replicas.
 func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, error) {
 	switch {
 	case cfg.Incarnation == 0:
-		return nil, errors.New("partitions: the client's incarnation is missing")
+		return nil, errors.New("partitions: ClientConfig.Incarnation is required")
 	case cfg.Replicas == nil:
-		return nil, errors.New("partitions: the client does not know where replicas are")
+		return nil, errors.New("partitions: ClientConfig.Replicas is required")
 	case cfg.Outstanding < 0 || cfg.Outstanding > 1<<16:
 		return nil, errors.New("partitions: Outstanding must be from 1 to 65536")
 	case network == nil:
@@ -107,7 +106,7 @@ func NewClient(cfg ClientConfig, network Network, service *Service) (*Client, er
 	return c, nil
 }
 
-// startBackground runs f on a goroutine that Close waits for; false after Close.
+// startBackground runs f on a goroutine that Close waits for. After Close it does nothing and returns false.
 func (c *Client) startBackground(f func()) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -140,22 +139,22 @@ func (c *Client) jitter(most time.Duration) time.Duration {
 	return time.Duration(c.cfg.Rand.Int64N(int64(most) + 1))
 }
 
-// call is one command on its way.
+// commandCall is one in-flight command, as seen by its sender.
 type call struct {
 	p       object.PartitionID
 	id      object.CommandID
 	body    command.Body
-	request []byte // of methodExecute
-	head    int    // where the command begins in it
+	request []byte // encoded methodExecute request
+	head    int    // offset of the encoded command in request
 }
 
-// send has one command executed, at most once.
+// send executes one command on partition p, at most once.
 func (c *Client) send(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
 	return c.sendWaiting(ctx, p, 0, body)
 }
 
-// sendWaiting is send of a command that waits in the queue for locks for so long at most; 0: until
-// the end of ctx.
+// sendWithLockTimeout is like send, but cancels the command if it is still waiting for locks after patience. If
+// patience is 0, the command waits until ctx ends.
 func (c *Client) sendWaiting(ctx context.Context, p object.PartitionID, patience time.Duration, body command.Body) (any, error) {
 	l := c.lane(p)
 	sequence, acknowledged, err := l.begin(ctx)
@@ -188,7 +187,7 @@ func (c *Client) try(ctx context.Context, r *route, k *call) (any, error) {
 	return reach(ctx, r, func(node object.NodeID) (any, error) { return c.ask(ctx, node, k, r.unknown) })
 }
 
-// checkBody refuses what the replicas could not decode: it must not get into a log.
+// checkBody rejects a command that the replicas could not decode, because it must never reach a log.
 func checkBody(body command.Body, encoded []byte) error {
 	switch b := body.(type) {
 	case *command.Write:
@@ -224,7 +223,7 @@ func validPart(part *command.Part) bool {
 	return true
 }
 
-// ask asks one node. conclusive says that an earlier attempt may be in the log.
+// sendToNode sends the command to one node. conclusive means that an earlier attempt may already be in the log.
 func (c *Client) ask(ctx context.Context, node object.NodeID, k *call, conclusive bool) (any, error) {
 	if node == c.node && c.service != nil {
 		return c.service.execute(ctx, node, k.p, k.request[k.head:], k.body, conclusive)
@@ -240,10 +239,10 @@ func (c *Client) ask(ctx context.Context, node object.NodeID, k *call, conclusiv
 	return command.DecodeOutcome(answer)
 }
 
-// Execute has another command than a Write executed, at most once. The outcome is
-// a *command.Departed for a Depart, a *command.Result for all others; Busy and
-// Expired are tried again, because these commands are idempotent. A descriptor
-// that could not be installed is an error.
+// Execute executes a command other than a Write, at most once. The outcome is a *command.Departed for a
+// command.Depart and a *command.Result for other commands. Because these commands are idempotent, rejections with
+// command.Busy or command.Expired are retried. A table descriptor that could not be installed is returned as an
+// error.
 func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error) {
 	r := route{c: c, p: p, l: c.lane(p)}
 	for began := c.cfg.Clock.Now(); ; {
@@ -271,7 +270,7 @@ func (c *Client) Execute(ctx context.Context, p object.PartitionID, body command
 	}
 }
 
-// errBusy ends a call that has no deadline of its own.
+// errBusy ends the retries of a call whose context has no deadline.
 var errBusy = errors.New("the partition was busy for too long")
 
 func refusalOf(outcome any) *command.Refusal {
@@ -286,7 +285,7 @@ func refusalOf(outcome any) *command.Refusal {
 	return nil
 }
 
-// Status asks the leader of a partition.
+// Status returns the status reported by the partition's leader.
 func (c *Client) Status(ctx context.Context, p object.PartitionID) (Status, error) {
 	request := binary.AppendUvarint(nil, uint64(p))
 	r := route{c: c, p: p, l: c.lane(p), harmless: true}
@@ -299,8 +298,7 @@ func (c *Client) Status(ctx context.Context, p object.PartitionID) (Status, erro
 	})
 }
 
-// Leader returns the node that led the partition when this node last heard of it;
-// empty where it does not know.
+// Leader returns the last known leader of the partition, or "" if none is known.
 func (c *Client) Leader(p object.PartitionID) object.NodeID {
 	if c.service != nil {
 		if leader := c.service.Leader(p); leader != "" {
@@ -310,9 +308,8 @@ func (c *Client) Leader(p object.PartitionID) object.NodeID {
 	return c.lane(p).hint()
 }
 
-// Close ends what the client does in the background, after a last word to the partitions
-// about transactions that it has decided. Calls under way end as if no node could be
-// reached. Calling it again is harmless.
+// Close stops the client's background work, then makes a last attempt to send pending commit and abort decisions to
+// the partitions. In-flight calls fail as if no node were reachable. Close is idempotent.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	first := !c.closed
@@ -328,7 +325,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// errPartly is the error of a Write over spans that was executed in part.
+// errPartialWrite adds to cause the number of objects that a Write over spans changed before it failed.
 func errPartly(cause *pgerror.Error, changed int64) *pgerror.Error {
 	if changed == 0 {
 		return cause
@@ -337,5 +334,5 @@ func errPartly(cause *pgerror.Error, changed int64) *pgerror.Error {
 	if e.Detail != "" {
 		e.Detail += " "
 	}
-	return e.WithDetail("%s%d objects of the partition were changed before the error; they stay changed.", e.Detail, changed)
+	return e.WithDetail("%s%d objects of the partition were changed before the error; those changes were not rolled back.", e.Detail, changed)
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// Read begins a read. The chunk's Cursor, if it is not zero, continues it; it must
-// be read to its end or closed.
+// Read starts a read and returns its first chunk. If the chunk's Cursor is not zero, the caller must either call
+// Next until the end or call CloseCursor.
 func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
 	l := c.lane(p)
 	if q.View.Lock != nil {
 		return c.readLocked(ctx, p, q, l)
 	}
 	if c.service != nil {
-		// The usual way where this node has a replica: no encoding, no other goroutine.
+		// Fast path: read from the local replica, without encoding or another goroutine.
 		leads := l.hint() == c.node
 		chunk, err := c.service.read(ctx, c.node, p, q, !leads)
 		if err == nil {
@@ -31,7 +31,7 @@ func (c *Client) Read(ctx context.Context, p object.PartitionID, q *command.Read
 	return c.readAnywhere(ctx, p, q, l)
 }
 
-// readLocked is Read that may wait for locks.
+// readLocked implements Read for a read that takes row locks and may wait for them.
 func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *command.Read, l *lane) (*command.Chunk, error) {
 	owner := q.View.Lock.Owner
 	if err := c.noteLock(owner, p); err != nil {
@@ -46,13 +46,13 @@ func (c *Client) readLocked(ctx context.Context, p object.PartitionID, q *comman
 	return chunk, err
 }
 
-// readAnywhere asks node after node.
+// readWithRouting tries one node after another until one serves the read.
 func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *command.Read, l *lane) (*command.Chunk, error) {
 	r := route{c: c, p: p, l: l, harmless: true}
 	var request []byte
 	return reach(ctx, &r, func(node object.NodeID) (chunk *command.Chunk, err error) {
 		defer func() {
-			if errors.Is(err, replication.ErrStale) { // what is newest will do as well
+			if errors.Is(err, replication.ErrStale) { // the replica is too stale: fall back to reading the latest state
 				strong := *q
 				strong.MaxStaleness, request = 0, nil
 				q = &strong
@@ -72,7 +72,7 @@ func (c *Client) readAnywhere(ctx context.Context, p object.PartitionID, q *comm
 	})
 }
 
-// harmless says of an unanswered read that it had no effect.
+// markNoEffect marks a NoResponseError in err as having had no effect, and returns err.
 func harmless(err error) error {
 	var u *Unanswered
 	if errors.As(err, &u) {
@@ -81,7 +81,7 @@ func harmless(err error) error {
 	return err
 }
 
-// Next continues a read. Where the cursor is lost the error is 40001.
+// Next returns the next chunk of a read. If the cursor was lost, the error has SQLSTATE 40001.
 func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.Cursor) (*command.Chunk, error) {
 	if cursor.Node == c.node && c.service != nil {
 		return c.service.next(ctx, p, cursor)
@@ -93,8 +93,8 @@ func (c *Client) Next(ctx context.Context, p object.PartitionID, cursor command.
 	return command.DecodeChunk(answer)
 }
 
-// lost makes the failure of a call to a node that holds a cursor the loss of the
-// cursor: a chunk may have been taken from it.
+// asCursorLost reports a failed RPC to a cursor's node as the loss of the cursor. The RPC cannot be retried,
+// because it may have consumed a chunk.
 func lost(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err
@@ -106,7 +106,7 @@ func cursorRequest(p object.PartitionID, cursor command.Cursor) []byte {
 	return command.AppendCursor(binary.AppendUvarint(nil, uint64(p)), cursor)
 }
 
-// CloseCursor ends a read early. It does not wait.
+// CloseCursor ends a read early. It does not block.
 func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
 	switch {
 	case cursor.IsZero():
@@ -118,13 +118,12 @@ func (c *Client) CloseCursor(p object.PartitionID, cursor command.Cursor) {
 	c.callLater(cursor.Node, methodClose, cursorRequest(p, cursor))
 }
 
-// callLater calls a node without waiting for the answer. Where too many such calls are
-// under way it does nothing.
+// callAsync sends an RPC without waiting for the response. It drops the RPC if maxAsyncCalls are already in flight.
 func (c *Client) callLater(node object.NodeID, method uint16, request []byte) {
 	select {
 	case c.closers <- struct{}{}:
 	default:
-		return // its idle time ends what it is to end
+		return // the remote resource will expire on its own
 	}
 	if !c.startBackground(func() {
 		defer func() { <-c.closers }()

@@ -8,11 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// maxReturned bounds the rows of RETURNING that Write holds.
+// maxReturningBytes limits the size of the RETURNING rows that Write buffers.
 const maxReturned = 64 << 20
 
-// Write has a command executed, at most once, and if it is over Spans with all
-// its parts. See the package comment for errors.
+// Write executes w at most once. If w covers key spans, Write executes all its batches and merges their results.
+// See the package comment for errors.
 func (c *Client) Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error) {
 	var whole *command.Result
 	returned := 0
@@ -28,7 +28,7 @@ func (c *Client) Write(ctx context.Context, p object.PartitionID, w *command.Wri
 			returned += len(row)
 		}
 		if returned > maxReturned && part.Rest != nil {
-			whole.Err = errPartly(pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING gives more than %d bytes", maxReturned), whole.Affected)
+			whole.Err = errPartly(pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING produces more than %d bytes", maxReturned), whole.Affected)
 			return errStop
 		}
 		return nil
@@ -41,9 +41,9 @@ func (c *Client) Write(ctx context.Context, p object.PartitionID, w *command.Wri
 
 var errStop = pgerror.New(pgerror.ProgramLimitExceeded, "stop")
 
-// WriteEach is Write that hands over the results of the parts one by one, so that
-// rows of RETURNING need not be held. An error of each ends the statement and is
-// returned; what was executed stays.
+// WriteEach is like Write, but passes the result of every batch to each, so that RETURNING rows need not be
+// buffered. If each returns an error, WriteEach stops and returns it. Batches that were already executed are not
+// rolled back.
 func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command.Write, each func(*command.Result) error) error {
 	parts := []command.Share{{Partition: p, Part: command.Part{Writes: []*command.Write{w}}}}
 	if len(w.Targets) > 1 && !fit(parts) {
@@ -86,7 +86,7 @@ func (c *Client) WriteEach(ctx context.Context, p object.PartitionID, w *command
 	}
 }
 
-// writeLarge has a Write of named objects executed that takes more than one entry: as a transaction.
+// writeLarge uses a transaction to execute a Write of specific objects that does not fit in one log entry.
 func (c *Client) writeLarge(ctx context.Context, parts []command.Share, each func(*command.Result) error) error {
 	votes, err := c.Transact(ctx, &command.Transaction{Parts: parts})
 	switch {
@@ -98,15 +98,15 @@ func (c *Client) writeLarge(ctx context.Context, parts []command.Share, each fun
 	return each(votes[0].Results[0])
 }
 
-// partlyRefused turns the refusal of a later part into an error: the statement
-// must not be started over.
+// rejectedAfterPartialWrite turns the rejection of a later batch into an error. Earlier batches took effect, so the
+// statement must not be retried.
 func partlyRefused(refusal *command.Refusal, changed int64) *command.Result {
 	return &command.Result{Err: errPartly(pgerror.New(pgerror.StatementCompletionUnknown,
-		"the statement was carried out in part: the partition refused the rest (%s)", refusal.Reason), changed)}
+		"statement was only partially executed: the partition rejected the rest (%s)", refusal.Reason), changed)}
 }
 
-// partlyUnanswered makes an unanswered later part one of unknown effect: the
-// statement has had some.
+// noResponseAfterPartialWrite adjusts the error of a batch that got no response. If earlier batches changed
+// objects, the error must not claim that the statement had no effect.
 func partlyUnanswered(err error, changed int64) error {
 	if changed == 0 {
 		return err

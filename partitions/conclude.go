@@ -13,47 +13,48 @@ import (
 )
 
 const (
-	// concludedMost bounds the transactions of one Conclude.
+	// maxFinalizeBatch limits the number of transactions in one command.Conclude.
 	concludedMost = 2048
-	// concludedChanges bounds what one Conclude carries out: an entry has those of several partitions.
+	// maxFinalizeChanges limits the number of staged changes that one command.Conclude applies. It is small because
+	// one log entry holds the commands of several partitions.
 	concludedChanges = 512
-	// concludesAtOnce bounds the Concludes under way: one is in the entry of the log that is
-	// being replicated, one goes with the next. (With one, a lock that others wait for would
-	// be held for the rest of an entry longer.)
+	// maxFinalizesInFlight limits the concurrent command.Conclude commands per partition. One is in the log entry
+	// that is being replicated, and one is queued for the next entry. With a limit of one, a contended lock would
+	// be held for up to one entry longer.
 	concludesAtOnce = 2
-	// concluderMost bounds those that wait for theirs. What is beyond is left to the
-	// recovery of the partition's leader.
+	// maxFinalizeQueue limits the number of queued transactions per partition. Further ones are dropped, and the
+	// partition's leader recovers them.
 	concluderMost = 1 << 16
-	// forgetPause is how long a transaction that may be forgotten waits for a Conclude
-	// that takes it along, forgetFull the number that does not wait.
+	// forgetDelay is how long a request to forget a transaction waits to be piggybacked on another
+	// command.Conclude. Once forgetBatchSize requests are queued, they are sent without delay.
 	forgetPause = 100 * time.Millisecond
 	forgetFull  = 512
-	// concludePause is between two tries where a partition cannot be told.
+	// finalizeRetryDelay is the delay between retries if a partition is unreachable.
 	concludePause = 100 * time.Millisecond
-	// farewell bounds what is sent when the node is closed.
+	// shutdownFlushTimeout limits the time spent on sending pending decisions when the client is closed.
 	farewell = time.Second
 )
 
-// concluding is a transaction that is to be concluded in a partition.
+// finalizeRequest is a queued request to commit or abort a transaction in one partition.
 type concluding struct {
 	id     object.TransactionID
 	commit bool
-	of     *transaction // is told when it is; may be nil
+	of     *transaction // notified on completion; may be nil
 }
 
-// concluder tells one partition, in the background, which transactions are committed,
-// aborted, and to be forgotten. A few Concludes are under way; what comes meanwhile
-// gathers for the next one.
+// txnFinalizer runs the second phase of two-phase commit for one partition, in the background. It tells the
+// partition which transactions to commit, abort or forget. Only a few commands are in flight at a time. Requests
+// that arrive in the meantime are batched into the next one.
 type concluder struct {
 	c *Client
 	p object.PartitionID
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	list      []concluding
 	forgets   []object.TransactionID
-	workers   int           // goroutines
-	lingering bool          // one of them waits for wake, as long as there is only something to be forgotten
-	wake      chan struct{} // of one place
+	workers   int           // number of running goroutines
+	lingering bool          // a worker is waiting on wake because only forgets are queued
+	wake      chan struct{} // capacity 1
 }
 
 func (c *Client) concluder(p object.PartitionID) *concluder {
@@ -72,7 +73,7 @@ func (c *Client) concluder(p object.PartitionID) *concluder {
 	return d
 }
 
-// add has a transaction concluded.
+// add queues a commit or abort.
 func (d *concluder) add(t concluding) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,7 +85,7 @@ func (d *concluder) add(t concluding) {
 	d.start()
 }
 
-// forget has a transaction forgotten, some time.
+// forget queues a request to forget a transaction. The request is sent lazily.
 func (d *concluder) forget(id object.TransactionID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -97,7 +98,7 @@ func (d *concluder) forget(id object.TransactionID) {
 	}
 }
 
-// start has one more goroutine look whether there is something to be told. mu is held.
+// start wakes the lingering worker, or starts another one if the limit allows. The caller holds d.mu.
 func (d *concluder) start() {
 	switch {
 	case d.lingering:
@@ -110,7 +111,7 @@ func (d *concluder) start() {
 	}
 }
 
-// run sends Concludes until there is nothing to be told, or the node is closed.
+// run sends batches until the queues are empty or the client is closed.
 func (d *concluder) run() {
 	for {
 		body, list := d.take(false)
@@ -143,7 +144,7 @@ func (d *concluder) run() {
 	}
 }
 
-// pause waits; false when the node is being closed.
+// pause waits for the given duration or for a signal on wake. It returns false if the client is closing.
 func (d *concluder) pause(most time.Duration, wake <-chan struct{}) bool {
 	timer := time.NewTimer(most)
 	defer timer.Stop()
@@ -156,7 +157,8 @@ func (d *concluder) pause(most time.Duration, wake <-chan struct{}) bool {
 	return true
 }
 
-// farewell tells partitions what is left, when nothing else runs any more.
+// flushFinalizers sends all queued requests to their partitions. Close calls it after the background goroutines
+// have stopped.
 func (c *Client) farewell() {
 	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), farewellKey{}, true), farewell)
 	defer cancel()
@@ -164,7 +166,7 @@ func (c *Client) farewell() {
 	list := slices.Collect(maps.Values(c.concluders))
 	c.mu.RUnlock()
 	for again := true; again && ctx.Err() == nil; {
-		var told atomic.Bool // which may have others be told to forget
+		var told atomic.Bool // a successful send may queue new forgets, so loop again
 		var all sync.WaitGroup
 		for _, d := range list {
 			if body, transactions := d.take(true); body != nil {
@@ -180,21 +182,21 @@ func (c *Client) farewell() {
 	}
 }
 
-// farewellKey marks calls that are made although the client is closed.
+// shutdownFlushKey is a context key that marks RPCs which are allowed after the client is closed.
 type farewellKey struct{}
 
-// ripen has what may be forgotten sent by itself.
+// flushForgets makes the queued forgets go out even though no commit or abort is queued.
 func (d *concluder) ripen() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.list) == 0 && len(d.forgets) > 0 {
-		// An entry without an id is one that says nothing, and takes the others along.
+		// A request without an ID is a no-op that forces a batch to be sent.
 		d.list = append(d.list, concluding{})
 	}
 }
 
-// take makes the next Conclude; nil where there is nothing to be told, or only something
-// to be forgotten that can wait.
+// nextBatch builds the next command from the queues. It returns nil if they are empty, or if they hold only forgets
+// that can wait.
 func (d *concluder) take(closing bool) (body *command.Conclude, list []concluding) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -224,7 +226,7 @@ func (d *concluder) take(closing bool) (body *command.Conclude, list []concludin
 	return body, list
 }
 
-// send tells the partition. Where it has no answer, what was not told is taken up
+// send sends one batch and reports whether the partition responded. Requests that were not completed are queued
 // again.
 func (d *concluder) send(ctx context.Context, body *command.Conclude, list []concluding) (told bool) {
 	outcome, err := d.c.send(ctx, d.p, body)

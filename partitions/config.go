@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// Cluster methods of this package: on the wire, append only.
+// RPC method numbers of this package. They are part of the wire format, so only append new ones.
 const (
 	methodExecute uint16 = 0x0101
 	methodRead    uint16 = 0x0102
@@ -28,72 +28,73 @@ const (
 	methodArrived      uint16 = 0x010c
 	methodKnows        uint16 = 0x010d
 	methodTransactions uint16 = 0x010e
-	_                  uint16 = 0x010f // counters, which the server tells now
+	_                  uint16 = 0x010f // formerly counters, which package server now reports
 	methodJoint        uint16 = 0x0110
 	methodLock         uint16 = 0x0111
 	methodUnlock       uint16 = 0x0112
 	methodGroupSizes   uint16 = 0x0113
 )
 
-// Network is what the package needs of cluster.Transport.
+// Network is the subset of cluster.Transport that this package uses.
 type Network interface {
 	Node() object.NodeID
 	Handle(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 }
 
-// Config of a Service. Zero values mean the defaults.
+// Config configures a Service. Zero values select the defaults.
 type Config struct {
-	// State bounds what one command and one read may do.
+	// State limits the work of a single command or read.
 	State state.Limits
-	// ParkedCommands bounds the commands and reads of one partition that wait for
-	// objects on their way; beyond it they are refused as Awaited. Default: 4096.
+	// MaxParked limits the commands and reads per partition that wait for moving objects to arrive. Further ones
+	// are rejected with command.Awaited. Default: 4096.
 	ParkedCommands int
-	// ParkedTime is how long one waits before it is refused as Awaited. Default: 1 s.
+	// ParkedTime is how long a command or read waits for moving objects before it is rejected with command.Awaited.
+	// Default: 1 s.
 	ParkedTime time.Duration
-	// Cursors bounds the reads that are held open on the node; beyond it a read that
-	// needs one fails with 53400. An idle one costs some kilobytes. Default: 131072.
+	// MaxCursors limits the open cursors on the node. Beyond the limit, a read that needs a cursor fails with
+	// 53400. An idle cursor uses a few kilobytes. Default: 131072.
 	Cursors int
-	// Memory is what open reads take from for what they have gathered, and writes for what is
-	// evaluated beside the log; nil: no bound.
+	// Memory is the budget for the buffers of open reads and for writes that are evaluated on the leader. nil means
+	// unlimited.
 	Memory *memory.Budget
-	// CursorIdle is how long a cursor waits for its next call. Default: 5 minutes.
+	// CursorIdle is how long an unused cursor stays open. Default: 5 minutes.
 	CursorIdle time.Duration
-	// Pins bounds the states of partitions that are pinned on the node for snapshots;
-	// beyond it a snapshot fails with 53400. Default: 4096.
+	// MaxPins limits the partition states that are pinned on the node for snapshots. Beyond the limit, a snapshot
+	// fails with 53400. Default: 4096.
 	Pins int
-	// PinIdle is how long a pinned state is kept without a call. Default: 1 minute.
+	// PinIdle is how long an unused pinned state is kept. Default: 1 minute.
 	PinIdle time.Duration
-	// HoldTime is for how long a leader shows nothing newer, at most, while the other
-	// partitions of a snapshot are pinned. Default: 50 ms.
+	// HoldTime is the longest time that a leader withholds new writes while the other partitions of a snapshot are
+	// being pinned. Default: 50 ms.
 	HoldTime time.Duration
-	// RecoverAfter is for how long a leader leaves a transaction to its coordinator, or
-	// a lock to its session, if these do not say that they still have it. Default: 3 s.
+	// RecoverAfter is how long a leader waits before it recovers a transaction or releases a session's locks,
+	// unless their node confirms that they are still active. Default: 3 s.
 	RecoverAfter time.Duration
-	// CheckAssign refuses what is not a command of the oracle that gives ids locations; such
-	// a command can be executed jointly with those of partitions that share the oracle's
-	// group (Client.Found). nil: none can, for other nodes.
+	// CheckAssign returns an error unless command is an oracle command that assigns locations to IDs. Such a
+	// command may share a log entry with commands for partitions in the oracle's Raft group (see
+	// Client.AssignAndCreate). If CheckAssign is nil, these requests from other nodes are rejected.
 	CheckAssign func(command []byte) error
-	// StayLeader has groups stay with the leader that they have. Else a leader hands over
-	// to the node that most commands come from.
+	// DisableLeaderLocality keeps Raft groups with their current leader. By default, a leader transfers leadership
+	// to the node that sends most commands.
 	StayLeader bool
-	Logger     *slog.Logger // nil: discarded
+	Logger     *slog.Logger // nil discards the log
 	Events     Events
-	Clock      Clock // nil: the system's
+	Clock      Clock // nil selects the system clock
 }
 
-// Clock tells the time.
+// Clock provides the current time.
 type Clock interface{ Now() time.Time }
 
-// Events are called when something happens; each may be nil. They must not block.
+// Events holds optional callbacks for monitoring. Each may be nil, and none may block.
 type Events struct {
-	// Executed is called on the leader for each command that it answered.
+	// Executed is called on the leader for each command that it responds to.
 	Executed func(p object.PartitionID, took time.Duration)
-	// Read is called on the node that answered a read's first chunk.
+	// Read is called on the node that served the first chunk of a read.
 	Read func(p object.PartitionID, took time.Duration)
-	// Refused is called with the reason of a refusal.
+	// Rejected is called with the reason when a command or read is rejected.
 	Refused func(p object.PartitionID, reason string)
-	// Parked is called when a command or read begins to wait for objects.
+	// Parked is called when a command or read starts to wait for moving objects.
 	Parked func(p object.PartitionID)
 	// CursorExpired is called when a cursor was closed because it was idle.
 	CursorExpired func(p object.PartitionID)
@@ -105,41 +106,40 @@ type Events struct {
 
 // ClientConfig configures a Client.
 type ClientConfig struct {
-	// Incarnation grows with every start of the node. Required.
+	// Incarnation must increase with every start of the node. Required.
 	Incarnation uint64
-	// Replicas tells the nodes that hold replicas of a partition; nil where it does
-	// not exist. Required. It must be cheap.
+	// Replicas returns the nodes that hold replicas of a partition, or nil if the partition does not exist.
+	// Required. It must be cheap.
 	Replicas func(object.PartitionID) []object.NodeID
-	// Group tells which group a partition is in; false where that is not known. Transactions
-	// over partitions of one group are one entry of its log. nil: never. It must be cheap.
+	// RaftGroup returns the Raft group of a partition, or false if that is unknown. Transactions within one Raft
+	// group use a single-entry commit. If RaftGroup is nil, they never do. It must be cheap.
 	Group func(object.PartitionID) (object.GroupID, bool)
-	// Partitions lists all partitions, where transactions may wait for one another; nil:
-	// those that this node has sent something to.
+	// Partitions lists all partitions, for deadlock detection. If it is nil, only the partitions that this node has
+	// contacted are checked.
 	Partitions func() []object.PartitionID
-	// Apart tells whether partitions are in several groups; where not, nobody has to look for circles
-	// over groups. nil: they may be. It must be cheap.
+	// MultipleRaftGroups reports whether the partitions are spread over several Raft groups. If they are not,
+	// distributed deadlock detection is skipped. If it is nil, the client assumes that they may be. It must be
+	// cheap.
 	Apart func() bool
-	// Patience is how long a partition may be without a leader that answers before calls
-	// to it fail, with 57P03 where they had no effect. It is to be longer than elections
-	// take. Default: 10 s.
+	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that
+	// had no effect fail with 57P03. It should be longer than an election takes. Default: 10 s.
 	Patience time.Duration
-	// Grace bounds for how long a call goes on after its context has ended, to find out
-	// whether its command took effect. Default: 2 s.
+	// GracePeriod limits how long a call continues after its context has ended, to find out whether its command
+	// took effect. Default: 2 s.
 	Grace time.Duration
-	// Outstanding bounds the commands of this node to one partition that have no
-	// answer yet; beyond it a command waits. Default: 65536.
+	// Outstanding limits this node's in-flight commands per partition. Further commands wait. Default: 65536.
 	Outstanding int
-	Logger      *slog.Logger // nil: discarded
+	Logger      *slog.Logger // nil discards the log
 	Events      Events
-	Clock       Clock      // nil: the system's
-	Rand        *rand.Rand // for back-off; nil: seeded by the system
+	Clock       Clock      // nil selects the system clock
+	Rand        *rand.Rand // for backoff jitter; nil selects a randomly seeded source
 }
 
 type systemClock struct{}
 
 func (systemClock) Now() time.Time { return time.Now() }
 
-// hold opens an account of the node's memory. release closes it.
+// openMemoryHold opens an account in the node's memory budget. Close it with closeMemoryHold.
 func (c *Config) hold() memory.Hold { return memory.Hold{Account: c.Memory.Open()} }
 
 func release(h *memory.Hold) {

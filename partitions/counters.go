@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 )
 
-// counters count what the node's client has done since it was made.
+// counters holds the client's cumulative statistics.
 type counters struct {
 	onePartition      atomic.Int64
 	severalPartitions atomic.Int64
@@ -21,43 +21,42 @@ type counters struct {
 	snapshotsAgain    atomic.Int64
 }
 
-// Counter is something that a node has counted since it started.
+// Counter is a named count of events since the node started.
 type Counter struct {
 	Name  string
 	Value int64
 }
 
-// Counters returns what this node has counted, always in the same order.
+// Counters returns this node's counters, always in the same order.
 func (c *Client) Counters() []Counter {
 	n := &c.counters
 	list := []Counter{
-		// Writes and transactions of one partition.
+		// Writes and transactions on a single partition.
 		{"commands_one_partition", n.onePartition.Load()},
-		// Transactions of several.
+		// Transactions that span several partitions.
 		{"commands_several_partitions", n.severalPartitions.Load()},
-		// Those of them that were one entry of the log that the partitions share.
+		// Transactions that used a single-entry commit.
 		{"commands_one_entry", n.oneEntry.Load()},
-		// Those that found something changed that they had read.
+		// Transactions that failed validation because their read set had changed.
 		{"conflicts", n.conflicts.Load()},
-		// Attempts that met a lock of another transaction, and did not wait for it.
+		// No-wait attempts that hit another transaction's lock.
 		{"attempts_locked", n.locked.Load()},
-		// Attempts that were made again, unseen by the client.
+		// Attempts that were retried without the SQL client noticing.
 		{"attempts_again", n.retries.Load()},
-		// Attempts that took the partitions one after another, and waited in their queues.
+		// Attempts that prepared the partitions one at a time and waited for locks.
 		{"attempts_in_order", n.ordered.Load()},
-		// Transactions whose outcome could not be told to the client.
+		// Transactions whose outcome was reported to the client as unknown.
 		{"outcomes_unknown", n.unknown.Load()},
-		// Transactions of others that this node's replicas have recovered as leaders.
+		// Transactions that this node recovered, as a partition leader, in place of their coordinator.
 		{"recoveries", n.recovered.Load()},
-		// Sessions whose locks they have ended, because the session or its node was gone.
+		// Sessions whose locks this node released because the session or its node was gone.
 		{"locks_ended", n.sessionsEnded.Load()},
-		// States of several partitions that were pinned for one moment, and how often that
-		// had to be started over.
+		// Snapshots of several partitions, and retries of those snapshots.
 		{"snapshots", n.snapshots.Load()},
 		{"snapshots_again", n.snapshotsAgain.Load()},
 	}
 	if c.service != nil {
-		// Commands that had to wait for locks, at this node's replicas as leaders.
+		// Commands that waited for locks at a leader on this node.
 		list = append(list, Counter{"commands_queued", c.service.queued.Load()})
 	}
 	return list

@@ -10,28 +10,28 @@ import (
 )
 
 const (
-	// crowdTime is for how long an object at which a hasty attempt met a lock is taken to
-	// be crowded. Then one more finds out.
+	// contentionWindow is how long an object counts as contended after a no-wait attempt hit a lock on it. After
+	// that, another no-wait attempt probes it.
 	crowdTime = 100 * time.Millisecond
 	crowdSize = 1 << 12
-	// crowdTargets bounds the objects of a transaction that are looked at.
+	// maxContentionChecks limits how many of a transaction's objects are checked for contention.
 	crowdTargets = 64
 )
 
-// crowds remembers, by hash, at which objects attempts have met locks lately: there, a
-// hasty attempt does nothing but hold up others with the locks that it gets. Objects with
-// the same hash share what is remembered, which is harmless.
+// contentionTracker remembers the objects that recently had lock conflicts. A no-wait attempt on such an object
+// would probably fail, and would only block others with the locks that it did get. Objects are tracked by hash, and
+// collisions are harmless.
 type crowds struct {
 	seed maphash.Seed
-	met  [crowdSize]atomic.Int64 // when, in nanoseconds since 1970
-	any  atomic.Int64            // the last time of all
+	met  [crowdSize]atomic.Int64 // time of the last conflict per hash slot, in Unix nanoseconds
+	any  atomic.Int64            // time of the last conflict in any slot
 }
 
 func (c *crowds) slot(id object.ID) *atomic.Int64 {
 	return &c.met[maphash.String(c.seed, string(id))%crowdSize]
 }
 
-// note remembers that an attempt met a lock.
+// recordConflict records that an attempt hit a lock on the object.
 func (c *crowds) note(id object.ID, now time.Time) {
 	if id == "" {
 		return
@@ -40,7 +40,7 @@ func (c *crowds) note(id object.ID, now time.Time) {
 	c.any.Store(now.UnixNano())
 }
 
-// expects reports whether an attempt would probably meet a lock.
+// expectsConflict reports whether an attempt to commit t would probably hit a lock.
 func (c *crowds) expects(t *command.Transaction, now time.Time) bool {
 	since := now.Add(-crowdTime).UnixNano()
 	if c.any.Load() < since {

@@ -12,33 +12,33 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// cursors are the reads that the node holds open.
+// cursorRegistry holds the open read cursors of a node.
 type cursors struct {
 	node   object.NodeID
 	limit  int
 	budget *memory.Budget
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	open   map[uint64]*cursor
-	last   uint64 // the last id given
+	last   uint64 // most recently assigned ID
 	closed bool
 }
 
-// cursor is one of them.
+// readCursor is a read that has more chunks to return.
 type cursor struct {
 	partition object.PartitionID
-	used      time.Time // guarded by cursors.mu
-	ending    bool      // guarded by cursors.mu: close it when its call ends
-	busy      bool      // guarded by cursors.mu: a call has the query
+	used      time.Time // time of last use; guarded by cursorRegistry.mu
+	ending    bool      // close when the current call returns; guarded by cursorRegistry.mu
+	busy      bool      // a call is using query; guarded by cursorRegistry.mu
 	query     *reads.Query
-	held      memory.Hold // by the query, beyond freeBytes
+	held      memory.Hold // memory used by query in excess of unaccountedCursorBytes
 }
 
-// freeBytes is what an idle read may hold without being counted. Most hold less: so many
-// have room that a client reaches the bounds of its own session first.
+// unaccountedCursorBytes is how much memory an idle cursor may use without charging the budget. Most cursors use
+// less. So many of them fit that a client reaches the limits of its own session first.
 const freeBytes = 16 << 10
 
-// hold takes the memory of what the query keeps until its next chunk.
+// reserveMemory charges the budget for the memory that the query retains between chunks.
 func (c *cursor) hold(ctx context.Context) error {
 	return c.held.Set(ctx, max(0, c.query.Held()-freeBytes))
 }
@@ -48,15 +48,15 @@ func (c *cursor) close() {
 	release(&c.held)
 }
 
-// errCursorLost tells that a read cannot be continued. Nothing was changed: the
-// statement may be started over.
+// errCursorLost returns the error for a read that cannot be continued. The read changed nothing, so the statement
+// can be retried.
 func errCursorLost() *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "the snapshot of a read is gone").
-		WithHint("The statement changed nothing and may be started over.")
+	return pgerror.New(pgerror.SerializationFailure, "snapshot of a read is no longer available").
+		WithHint("The statement changed nothing and can be retried.")
 }
 
-// add keeps a query, or closes it where there is no room, and names it. first is greater than any id of an earlier
-// start of the node, so that an old cursor never names a new read.
+// add registers a query and returns its cursor. If a limit is reached, it closes the query and returns an error.
+// IDs are based on the clock, so a cursor from before a restart never refers to a new read.
 func (c *cursors) add(ctx context.Context, p object.PartitionID, q *reads.Query, now time.Time) (_ command.Cursor, err error) {
 	added := &cursor{partition: p, used: now, query: q, held: memory.Hold{Account: c.budget.Open()}}
 	defer func() {
@@ -74,14 +74,14 @@ func (c *cursors) add(ctx context.Context, p object.PartitionID, q *reads.Query,
 	}
 	if len(c.open) >= c.limit {
 		return command.Cursor{}, pgerror.New(pgerror.ConfigurationLimitExceeded, "too many reads are open on node %s", c.node).
-			WithHint("At most %d are kept; each ends when its statement does.", c.limit)
+			WithHint("At most %d reads can be open. A read is closed when its statement ends.", c.limit)
 	}
 	c.last = max(c.last+1, uint64(now.UnixNano()))
 	c.open[c.last] = added
 	return command.Cursor{Node: c.node, ID: c.last}, nil
 }
 
-// next computes the next chunk of a cursor and forgets it after the last one.
+// next returns the next chunk of a cursor. It closes the cursor after the last chunk.
 func (c *cursors) next(ctx context.Context, p object.PartitionID, id command.Cursor, clock Clock) (*command.Chunk, error) {
 	c.mu.Lock()
 	cur := c.open[id.ID]
@@ -114,7 +114,7 @@ func (c *cursors) next(ctx context.Context, p object.PartitionID, id command.Cur
 	return chunk, err
 }
 
-// end closes a cursor, or has it closed by the call that uses it.
+// end closes a cursor. If a call is using the cursor, that call closes it on return.
 func (c *cursors) end(id command.Cursor) {
 	c.mu.Lock()
 	cur := c.open[id.ID]
@@ -132,13 +132,12 @@ func (c *cursors) end(id command.Cursor) {
 	cur.close()
 }
 
-// endIdle closes the cursors that were not used since a moment, and returns the
-// partitions that they read.
+// endIdle closes the cursors that were last used before since, and returns their partitions.
 func (c *cursors) endIdle(since time.Time) []object.PartitionID {
 	return c.endWhere(func(cur *cursor) bool { return cur.used.Before(since) })
 }
 
-// endAll closes all cursors and refuses new ones.
+// endAll closes all cursors and rejects new ones.
 func (c *cursors) endAll() {
 	c.mu.Lock()
 	c.closed = true

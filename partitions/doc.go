@@ -1,14 +1,13 @@
-// Package partitions keeps objects: it executes commands on them, answers reads,
-// and finds the partition's leader for who wants either.
+// Package partitions stores objects. It executes commands on them, serves reads, and routes both to the partition's
+// leader.
 //
-// Each partition is a state machine, package state, in a Raft group that it may share
-// with others. A Service is a node's part: it has the replicas that the node holds, and
-// serves their leaders' calls. A Client is how the rest of the node speaks to
-// partitions, wherever they are led.
+// Each partition is a state machine (package state) in a Raft group, which it may share with other partitions. A
+// Service is the server side of a node: it owns the node's replicas and handles the RPCs sent to them. The rest of
+// the node uses a Client to reach partitions, whichever node leads them.
 //
 //	service, err := partitions.NewService(partitions.Config{}, transport)
 //	group, err := host.Start(replication.GroupConfig{ID: 1, Peers: peers, Machine: service.StateMachine})
-//	err = service.Open(1, group)                  // this node's replica of partition 1
+//	err = service.Open(1, group) // this node's replica of partition 1
 //	client, err := partitions.NewClient(partitions.ClientConfig{
 //		Incarnation: starts, Replicas: replicas,
 //	}, transport, service)
@@ -16,134 +15,149 @@
 //	chunk, err := client.Read(ctx, 1, &command.Read{...})
 //	for !chunk.Cursor.IsZero() { chunk, err = client.Next(ctx, 1, chunk.Cursor) }
 //
-// Order: the transport and the replication host are opened before the service
-// and closed after it. A node has one Client: it numbers the node's commands.
+// Open the transport and the replication host before the service, and close them after it. A node must have only
+// one Client, because the Client assigns the sequence numbers of the node's commands.
 //
 // # Writes
 //
-// A command is executed at most once for each call, however often it is sent.
-// What the partition says is data: a Refusal (it changed nothing), an Err (the
-// statement failed; it changed nothing), or what was done. A Go error means that
-// there is no answer: one with SQLSTATE 40001 says that the command was not
-// executed and will not be, one with 57P03 the same, of a partition that has had no leader for
-// ClientConfig.Patience, one with 40003 that this is unknown.
+// Each call executes its command at most once, however often the command is resent. The partition's response is
+// returned as data: a rejection (command.Refusal), an Err if the statement failed, or the result. After a rejection
+// or an Err, nothing has changed. A Go error means that there was no response. Its SQLSTATE describes the outcome:
 //
-// A command that meets the lock of a transaction waits in the partition's queue. When
-// the caller's context ends, whatever it has sent is looked after for up to the Grace: what
-// waits is withdrawn, and the error says that it had no effect (55P03 where that is
-// the cause of the context's end, else 40001); what was executed is the answer.
+//   - 40001: the command was not executed and never will be.
+//   - 57P03: the same, because the partition had no leader for ClientConfig.LeaderTimeout.
+//   - 40003: the outcome is unknown.
 //
-// A Write over Spans is executed in parts when it touches more than one log entry
-// may: each part is atomic, the whole is not. Write goes on until all is done.
-// Where a later part fails, Err's detail says how many objects were changed. By
-// Transact it is atomic, whatever its size.
+// A command that conflicts with a transaction's lock waits in the partition's lock queue. If the caller's context
+// ends, the client spends up to ClientConfig.GracePeriod to learn the outcome. If the command was executed, its
+// result is returned. If it is still waiting, it is canceled and the error reports that it had no effect (55P03 if
+// a lock timeout ended the context, otherwise 40001).
+//
+// A Write over key spans that changes more than fits in one log entry is executed in batches. Each batch is atomic,
+// but the Write as a whole is not. Client.Write continues until all batches are done. If a later batch fails, the
+// error's detail states how many objects were already changed. Use Client.Transact to make a Write of any size
+// atomic.
 //
 // # Transactions
 //
-// Transact has parts executed in several partitions, all or none, in one round of
-// replication. Where the partitions share a group it is one entry of its log, and all is
-// said (see Joint in package replication): it locks nothing, and meets no other of its
-// kind. What is too large for that, or has met locks three times, goes the way of
-// partitions that do not: package attempt decides, this package sends. The client has its
-// answer when all have said yes; that they are committed the participants hear behind
-// it, gathered for each partition. Until then what was changed is locked: reads of the
-// newest state and other commands wait.
+// Client.Transact executes one part in each of several partitions, atomically and in one round of replication. If
+// the partitions share a Raft group, it uses a single-entry commit (see replication.Joint). That takes no locks,
+// needs no second phase and never conflicts with another single-entry commit.
 //
-// At first all participants are asked at once and none waits. Where one meets a lock all
-// is given up, and the participants are asked one after another, ascending, each in its
-// partition's queue. (The first refusal is enough: in a crowd, further attempts at once
-// do nothing but hold others up. Objects where locks were met lately are not tried at
-// once at all.) Whoever holds locks while it waits gives them up after
-// a second and starts over, so that it is in nobody's way for long, not even a session's
-// that reads what it has locked. One with a single participant takes one entry of its
-// log, and waits in the queue at once.
+// A transaction uses two-phase commit if it spans Raft groups, is too large for one log entry, or has hit a lock
+// three times. Package attempt implements the protocol, and this package sends its messages. The caller gets its
+// result once all participants have voted yes. The second phase runs asynchronously, batched per partition. Until
+// it completes, the changed objects stay locked, and other commands and reads of the latest state wait.
 //
-// A part that is large is sent in several commands. When a participant does not
-// answer, it is asked, through its log, what became of the transaction, and if it is not
-// prepared never lets it be. Where nothing took effect it is attempted again, for up to
-// a minute. What is truly not known is 40003.
+// The first attempt prepares all participants concurrently and does not wait for locks. If any participant hits a
+// lock, the attempt is aborted. The next attempt prepares the participants one at a time in ascending order, and
+// waits in each lock queue. There is only one no-wait attempt, because under contention more of them would just
+// block other transactions. It is skipped for objects that recently had lock conflicts. An attempt that holds locks
+// while it waits releases them after one second and restarts. It therefore never blocks others for long, including
+// a session that reads the locked objects. A transaction with a single participant takes one log entry and waits in
+// the lock queue from the start.
 //
-// A transaction with a Load prepares its participants last: they stage their parts and lock the
-// load's ranges one after another, then stage what Load.Stream gives them. Each attempt streams all of it.
+// A large part is sent as several commands. If a participant does not respond, the client asks for the
+// transaction's state through the participant's log. If the participant is not prepared at that point, it never
+// will be. An attempt that had no effect is retried for up to a minute. If the outcome cannot be determined, the
+// error is 40003.
 //
-// # What is evaluated beside the log
+// A transaction with a bulk load prepares its participants last. First the participants stage their parts and lock
+// the key ranges of the bulk load, one at a time. Then they stage the rows from the bulk load's Stream function.
+// Every attempt streams all rows again.
 //
-// A partition's leader evaluates commands whose cost has no known bound (state.Machine.Bounded)
-// before it proposes them: Writes over key ranges, expressions that are not on the list of
-// package expr, and the Ranges of transactions. It does so in the newest state, under the
-// caller's context, and proposes what they change. All commands of a group enter its log in one place, so what changes meanwhile
-// is known, and is evaluated again; after a few rounds who would change more waits. What
-// changes more than an entry may is staged in several, and others' entries go between.
-// While others write, the steps of large transactions enter the log one at a time, with pauses (pace.go).
+// # Evaluation on the leader
 //
-// # Locks of sessions
+// A partition's leader evaluates commands of unbounded cost (see state.Machine.Bounded) before it proposes them.
+// These are Writes over key ranges, expressions that package expr does not list as cheap, and the key ranges that a
+// transaction has to validate. The leader evaluates them against the latest state, under the caller's context, and
+// proposes only the resulting changes.
+//
+// All commands of a Raft group enter its log through one admission point. The leader therefore knows which objects
+// changed during an evaluation, and evaluates those again. After a few rounds it blocks further conflicting
+// writers. Changes that do not fit in one log entry are staged in several, and other commands can run between them.
+// While other clients are writing, the steps of large transactions enter the log one at a time, with pauses (see
+// pacer.go).
+//
+// # Session locks
+//
+// A session's transaction takes and releases row locks like this:
 //
 //	owner := client.NewTransaction()
 //	answer, err := client.Lock(ctx, 1, &command.LockRequest{Owner: owner, ...}) // or View.Lock of a Read or Evaluate
 //	votes, err := client.Transact(ctx, &command.Transaction{Owner: owner, ...})
 //	client.Unlock(owner)
 //
-// The leader of a group keeps them in its memory (package internal/locks), for all partitions
-// of the group: they cost no replication, and are lost with it. They are a courtesy: what
-// makes history right is what COMMIT checks. A client that relies on them (FOR UPDATE) has Share.Grant
-// name them: then the commit is refused as Unlocked where they were lost, be it on its way into the
-// log. Every command passes the table before it is
-// proposed (replica.pass) and waits there for sessions. What is prepared in several groups
-// does not: its sender takes the locks itself, and sends it again. A move to another group waits for
-// locks for a quarter of a second, and leaves behind what is locked then. Unlock has to be called, whatever became
-// of the rest.
+// Always call Unlock, whatever the outcome of the other calls.
 //
-// Between the first Prepare that relies on locks and the transaction's decision they must not be lost: who got one then
-// would not yet be stopped by what is still to be prepared elsewhere. So that Prepare takes them into the log, the next
-// leader inherits them, and neither recovery nor a schema change takes them (relied.go). After a commit whose outcome is
-// unknown, Unlock leaves them to recovery.
+// The leader of a Raft group keeps the row locks of all its partitions in memory (package internal/locks). They
+// need no replication, and are lost when the leader changes. Correctness does not depend on them: it comes from the
+// validation at COMMIT. A transaction that does depend on its locks (FOR UPDATE) names them in Share.Grant. Its
+// commit is then rejected with command.Unlocked if the locks were lost, even if that happens while the commit is
+// being proposed.
 //
-// A session that waits for itself is found by the leader after some 50 ms, over several groups
-// by its own node after 100 ms: one in the circle is told 40P01. A statement by itself that locks several groups
-// looks after 5 ms, and gives way: it starts over, and no client is told. After four times it is older than all.
+// Every command checks the lock table before it is proposed (replica.acquireCommandLocks) and waits for conflicting
+// sessions. A Prepare of a transaction that spans Raft groups is rejected instead of waiting. Its sender then takes
+// the locks itself and resends it. A move to another Raft group waits up to 250 ms for locks, and skips the objects
+// that are still locked.
+//
+// The locks of a lock-dependent transaction must survive from its first Prepare until it is decided. Otherwise
+// another transaction could take one of them before the remaining participants are prepared, and would not be
+// blocked there. The Prepare therefore records the locks in the log. The next leader inherits them, and neither
+// recovery nor a schema change revokes them (see lock_dependent.go). After a commit with an unknown outcome, Unlock
+// leaves the locks to recovery.
+//
+// The leader detects a deadlock within its Raft group after about 50 ms. The session's own node detects one that
+// spans Raft groups after 100 ms. One transaction in the cycle fails with 40P01. An autocommit statement that takes
+// locks in several Raft groups checks after 5 ms and always yields: it restarts, and no client sees an error. After
+// yielding four times, it is treated as older than all other transactions.
 //
 // # Leadership
 //
-// A leader that gets most commands from one other node hands over to it (Config.StayLeader
-// says otherwise): there they have no hop, and what else is led there shares messages and
-// disk writes with them. It takes a few seconds, and does not follow loads that go to and
-// fro. It waits until no session has locks, since they would be lost, and stays where one keeps some for
-// longer than half a second; a node that shuts down hands over then all the same.
+// A leader that receives most of its commands from one other node transfers leadership to that node, unless
+// Config.DisableLeaderLocality is set. The commands then save a network hop, and share messages and disk writes
+// with the other Raft groups that the node leads. A transfer happens after a few seconds, and does not follow
+// traffic that alternates between nodes. Because row locks would be lost, the transfer waits until no session holds
+// any. If that takes more than half a second, the leader stays. A node that is shutting down transfers leadership
+// regardless.
 //
 // # Recovery
 //
-// A partition's leader looks after transactions that it has had for longer than
-// Config.RecoverAfter. It asks their node. If this still has it, it is left to decide;
-// otherwise (it answers no, or not at all) the leader decides, as any other might: all
-// participants prepared, or one told of the commit, means that it is committed. Locks of
-// sessions are given up when their node says that the session is over, or is silent for
-// RecoverAfter, and no commit that relies on them is undecided. A committed transaction is forgotten by its participants when its
-// coordinator says so, or does not need to ask any more.
+// A partition's leader checks on transactions that have been pending for longer than Config.RecoverAfter. It first
+// asks the coordinator's node. If that node still knows the transaction, the decision is left to it. If the node
+// does not know it or does not respond, the leader decides, as any participant may. The transaction is committed if
+// all participants are prepared, or if one has already committed it.
+//
+// A session's row locks are released if its node reports that the session has ended or does not respond for
+// RecoverAfter, unless an undecided commit depends on them. Participants forget a committed transaction when the
+// coordinator tells them to, or when the coordinator can no longer need to ask about it.
 //
 // # Snapshots
 //
-// Snapshot pins the state of several partitions at one instant: all leaders show
-// nothing newer until all have pinned theirs (one call for each node), then they go on;
-// if one cannot say that it held until then, all over again, for up to 10 s. A
-// transaction that is prepared in one state counts if all its participants have it
-// prepared or committed at that instant; those that were not asked for are pinned too.
-// Objects in transit are in the state of their source until they are in that of their
-// destination. What is pinned is kept for Config.PinIdle after its last use, and longer where
-// Snapshot.Keep was called. It is in the store of the node that has pinned it: that may lead no
-// longer, but where it ends the snapshot is lost, since no other node keeps old states.
+// Client.Snapshot pins the state of several partitions at one instant. Each leader withholds newer writes until all
+// leaders have pinned their state (one RPC per node). If a leader cannot confirm that it withheld writes for the
+// whole time, the snapshot is retried, for up to 10 s.
+//
+// A prepared transaction is visible in the snapshot if all its participants have prepared or committed it at that
+// instant. To find out, participants that the caller did not request are pinned as well. A moving object is visible
+// in its source partition until it appears in the pinned state of its destination.
+//
+// A pinned state is kept for Config.PinIdle after its last use, or longer after Snapshot.KeepAlive. It lives in the
+// store of the node that pinned it. It survives a loss of leadership, but it is lost if that node stops, because no
+// other node keeps old states.
 //
 // # Reads
 //
-// A read of named objects, or of key ranges, is answered from one snapshot: by this
-// node's replica where it leads, or knows that it holds what the leader holds; else
-// by the leader; or with MaxStaleness by any replica. Long answers
-// come in chunks; the node that has the snapshot keeps a cursor, for a bounded
-// idle time. Rows that are ordered by Program.OrderBy with a Limit come as a
-// superset of the first rows, and only KeyOrder promises an order: the reader
-// sorts what it merges. The same group of an aggregated read may come several
-// times: the reader merges. Objects can be joined with those of other tables in their groups
-// (Program.Joins); where a group is on its way, the read is refused as Apart.
+// A read of specific objects or of key ranges is served from one snapshot of the partition. The local replica
+// serves it if it is the leader or is known to be up to date with the leader. Otherwise the leader serves it. With
+// MaxStaleness, any replica may.
 //
-// Reads, Evaluates and Validates that meet changes of a transaction whose outcome is not
-// known wait for it, for Config.ParkedTime; then they are refused as Awaited.
+// Large results come in chunks. The node that holds the snapshot keeps a cursor, which expires if it stays idle. A
+// read with Program.OrderBy and a Limit returns a superset of the first rows. Only KeyOrder guarantees an order, so
+// the caller must sort the rows that it merges. An aggregating read may return the same GROUP BY key several times,
+// and the caller must merge those rows. Objects can be joined with objects of other tables in the same placement
+// group (Program.Joins). If a placement group is moving, the read is rejected with command.Apart.
+//
+// A Read, Evaluate or Validate that encounters the changes of an undecided transaction waits for up to
+// Config.ParkedTime. After that it is rejected with command.Awaited.
 package partitions

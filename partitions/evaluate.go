@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// under runs pin on the newest state, under the leader's lease or on a replica that
-// is known to hold the same.
+// linearizableRead calls pin on the latest state. It uses the leader's lease or, if following is set, a follower
+// that is known to be up to date.
 func (r *replica) under(ctx context.Context, following bool, pin func() error) error {
 	if following {
 		return r.group.ReadFollowing(ctx, pin)
@@ -19,8 +19,8 @@ func (r *replica) under(ctx context.Context, following bool, pin func() error) e
 	return r.group.Read(ctx, pin)
 }
 
-// confirmLater is called where a state was seen that may be later than the one that was pinned under. It fails unless
-// the replica leads.
+// confirmLeadership fails unless this replica still leads. It is called after a read has seen a state that may be
+// newer than the one pinned by linearizableRead.
 func (r *replica) confirmLater(ctx context.Context, following bool) error {
 	if following {
 		return replication.ErrBehind
@@ -28,7 +28,7 @@ func (r *replica) confirmLater(ctx context.Context, following bool) error {
 	return r.group.Read(ctx, func() error { return nil })
 }
 
-// asking is something that is computed of a pinned state, outside the log.
+// pinnedComputation is a read-only computation on a pinned state. It does not go through the log.
 type asking[T any] interface {
 	Pin() error
 	Run(ctx context.Context) (*T, error)
@@ -36,8 +36,8 @@ type asking[T any] interface {
 	Close()
 }
 
-// outside computes something of the newest state: begin makes it ready. Where it is
-// refused as Awaited it is computed again when something has come, unless it is hasty.
+// computeOnLatestState runs the computation that begin creates on the latest state. If it is rejected with
+// command.Awaited, it is run again whenever awaited objects arrive, unless hasty (no-wait) is set.
 func outside[T any](ctx context.Context, r *replica, following, hasty bool, begin func() asking[T], refusal func(*T) *command.Refusal) (out *T, err error) {
 	compute := func() (awaited bool, err error) {
 		q := begin()
@@ -65,7 +65,7 @@ func outside[T any](ctx context.Context, r *replica, following, hasty bool, begi
 	return out, nil
 }
 
-// evaluate computes what a Write would do.
+// evaluate computes the effects of a Write without applying them. It first takes row locks if e requests them.
 func (r *replica) evaluate(ctx context.Context, e *command.Evaluate, following bool) (*command.Evaluation, error) {
 	if e.View.Lock == nil {
 		return r.evaluateOnce(ctx, e, following)
@@ -87,13 +87,13 @@ func (r *replica) evaluate(ctx context.Context, e *command.Evaluate, following b
 
 func (r *replica) evaluateOnce(ctx context.Context, e *command.Evaluate, following bool) (*command.Evaluation, error) {
 	held := r.cfg.hold()
-	defer release(&held) // the answer is small, and its receiver takes it from there
+	defer release(&held) // the result is small, and the receiver accounts for it from here on
 	return outside(ctx, r, following, false, func() asking[command.Evaluation] { return r.machine.Evaluate(e, &held) },
 		func(out *command.Evaluation) *command.Refusal { return out.Refusal })
 }
 
-// evaluateBeside is evaluate on the leader, for a command that is to be proposed. locked says that its
-// transaction has locked what it means. The rows of the answer are taken from held.
+// evaluateForProposal evaluates a Write on the leader so that its effects can be proposed. locked means that the
+// transaction has already locked the affected objects. The memory for the result rows is charged to held.
 func (r *replica) evaluateBeside(ctx context.Context, e *command.Evaluate, held *memory.Hold, hasty, locked bool) (*command.Evaluation, error) {
 	begin := r.machine.Evaluate
 	if locked {
@@ -103,7 +103,7 @@ func (r *replica) evaluateBeside(ctx context.Context, e *command.Evaluate, held 
 		func(out *command.Evaluation) *command.Refusal { return out.Refusal })
 }
 
-// validate compares what a transaction has read.
+// validate checks whether a transaction's read set is unchanged in the latest state.
 func (r *replica) validate(ctx context.Context, v *command.Validate, following, hasty bool) (*command.Validation, error) {
 	return outside(ctx, r, following, hasty, func() asking[command.Validation] { return r.machine.Validate(v) },
 		func(out *command.Validation) *command.Refusal { return out.Refusal })
@@ -162,17 +162,17 @@ func (s *Service) handleValidate(ctx context.Context, _ object.NodeID, req []byt
 	return command.AppendValidation(nil, out), nil
 }
 
-// question is something that is asked outside the log.
+// readOnlyRequest describes a request that does not go through the log, in both its local and its RPC form.
 type question[T any] struct {
 	method uint16
 	local  func(following bool) (*T, error)
 	encode func(dst []byte) []byte
 	decode func([]byte) (*T, error)
-	// leader says that no other can answer.
+	// leaderOnly means that a follower cannot serve the request.
 	leader bool
 }
 
-// answer asks this node's replica, if it knows what the leader knows, else the leader.
+// sendReadOnly runs q on the local replica if that is up to date, and otherwise sends it to the leader.
 func answer[T any](ctx context.Context, c *Client, p object.PartitionID, q question[T]) (*T, error) {
 	l := c.lane(p)
 	if leads := l.hint() == c.node; c.service != nil && (leads || !q.leader) {
@@ -201,9 +201,9 @@ func answer[T any](ctx context.Context, c *Client, p object.PartitionID, q quest
 	})
 }
 
-// Evaluate computes what a Write would do in the newest state, with the View's own
-// objects, and changes nothing. It waits for transactions that have staged changes of
-// its objects; where that takes long it is refused as Awaited.
+// Evaluate computes the effects of a Write without applying them. It uses the latest state, overlaid with the
+// transaction's own writes from the View. It waits for transactions that have staged changes to the same objects.
+// If that takes too long, it is rejected with command.Awaited.
 func (c *Client) Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	if !validWrite(e.Write) {
 		return nil, errMalformed
@@ -214,7 +214,7 @@ func (c *Client) Evaluate(ctx context.Context, p object.PartitionID, e *command.
 	return c.evaluate(ctx, p, e)
 }
 
-// evaluateLocked is Evaluate that may wait for locks.
+// evaluateLocked implements Evaluate for a request that takes row locks and may wait for them.
 func (c *Client) evaluateLocked(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	owner := e.View.Lock.Owner
 	if err := c.noteLock(owner, p); err != nil {
@@ -241,12 +241,13 @@ func (c *Client) evaluate(ctx context.Context, p object.PartitionID, e *command.
 	})
 }
 
-// Near reports whether this node leads a partition, as far as it knows.
+// LeadsLocally reports whether this node is the last known leader of partition p.
 func (c *Client) Near(p object.PartitionID) bool {
 	return c.service != nil && c.lane(p).hint() == c.node
 }
 
-// Validate compares what a transaction has read with the newest state. It changes and locks nothing.
+// Validate checks whether a transaction's read set is unchanged in the latest state. It changes nothing and takes
+// no locks.
 func (c *Client) Validate(ctx context.Context, p object.PartitionID, v *command.Validate) (*command.Validation, error) {
 	if !validPart(&v.Part) {
 		return nil, errMalformed

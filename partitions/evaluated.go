@@ -13,13 +13,14 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// evaluates reports whether one of so many commands of an entry is evaluated before it is proposed.
+// needsEvaluation reports whether the leader must evaluate body before proposing it. commands is the number of
+// commands in the log entry.
 func (r *replica) evaluates(body command.Body, commands int) bool {
 	return !r.machine.Bounded(body) || comparesMany(body, commands)
 }
 
-// inheritQueue tells the admission, once in a term, of the commands that wait in the state machine's queue. An earlier leader may
-// have let them in, and they are executed by whatever gives up their lock.
+// inheritQueue registers the commands in the state machine's lock queue as in flight, once per term. A previous
+// leader may have proposed them, and they execute whenever their lock is released.
 func (r *replica) inheritQueue() {
 	r.inheritMu.Lock()
 	defer r.inheritMu.Unlock()
@@ -33,8 +34,8 @@ func (r *replica) inheritQueue() {
 	r.inherited = role.Term
 }
 
-// executeEvaluated evaluates commands of one group, those that need it, and has them executed in one entry
-// of the log. The outcome is that of a single command, or an []any of several.
+// executeEvaluated executes commands of one Raft group in one log entry, after evaluating those that need it on the
+// leader. For a single command it returns that command's outcome, and for several an []any of outcomes.
 func executeEvaluated(ctx context.Context, replicas []*replica, commands []jointCommand) (any, error) {
 	a, g := replicas[0].admission, replicas[0].group
 	role := g.Role()
@@ -77,7 +78,8 @@ evaluating:
 				return nil, err
 			}
 			if vote.Refusal != nil && vote.Refusal.Reason == command.Locked && (v.wait == 0 || time.Since(began) < v.wait) {
-				// It has waited for a while, and nobody is to wait for it in vain.
+				// The wait timed out. Release the latch so that it does not block other writers needlessly, then
+				// retry.
 				v.reads.unlatch()
 				round = -1
 				continue evaluating
@@ -93,7 +95,7 @@ evaluating:
 		switch {
 		case errors.Is(err, replication.ErrTooLarge):
 			return answerTo(commands, 0, &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
-				"the statement changes more in one partition than a log entry can have")}), nil
+				"changes of the statement in one partition do not fit in a log entry")}), nil
 		case err != nil:
 			return nil, err
 		case !entered:
@@ -107,7 +109,7 @@ evaluating:
 	}
 }
 
-// answerTo is the answer to commands of which one is not executed, and so none is.
+// failureOutcome builds the outcome of a log entry that is not executed because commands[at] failed with vote.
 func answerTo(commands []jointCommand, at int, vote *command.Vote) any {
 	if len(commands) > 1 {
 		outcomes := jointRefusal(nil, commands, at, command.Aborted)
@@ -120,8 +122,9 @@ func answerTo(commands []jointCommand, at int, vote *command.Vote) any {
 	return vote
 }
 
-// void makes commands that only tell what became of earlier ones with the same ids: where there are
-// none they are refused as Outdated, and such will be.
+// toOutcomeProbes replaces commands with no-ops that have the same IDs. A probe returns the recorded outcome of an
+// earlier attempt. If there is none, the probe is rejected with command.Outdated, and so is any attempt that
+// arrives later.
 func void(commands []jointCommand) []jointCommand {
 	out := slices.Clone(commands)
 	for i, c := range commands {
@@ -134,8 +137,8 @@ func void(commands []jointCommand) []jointCommand {
 	return out
 }
 
-// stageRest stages what is left after the first command, whose locks keep everybody else out. Where that
-// cannot be done the transaction is over here: it must not be sent again.
+// stageRest stages the changes that did not fit in the first command, whose locks keep other writers out. If
+// staging fails, the transaction is aborted in this partition and the command must not be resent.
 func (v *evaluation) stageRest(ctx context.Context, term uint64, first *command.Prepare, encoded []byte) (any, error) {
 	v.reads.close()
 	v.staged = true
@@ -149,7 +152,7 @@ func (v *evaluation) stageRest(ctx context.Context, term uint64, first *command.
 		v.changes = v.changes[len(body.Part.Effects):]
 		if len(v.changes) == 0 && len(v.left) > 0 {
 			v.changes = nil
-			_ = v.held.Set(ctx, min(v.returned, v.held.Bytes())) // it gives back
+			_ = v.held.Set(ctx, min(v.returned, v.held.Bytes())) // only releases memory, so it cannot fail
 			vote, err := v.evaluate(ctx, true)
 			if err != nil || !vote.Yes() {
 				return v.abort(ctx, vote), nil
@@ -164,7 +167,7 @@ func (v *evaluation) stageRest(ctx context.Context, term uint64, first *command.
 		vote, ok := outcome.(*command.Vote)
 		switch {
 		case last && errors.Is(err, cluster.ErrInterrupted):
-			return nil, err // it may be prepared. Other errors would tell the sender that nothing is staged.
+			return nil, err // it may be prepared; any other error would imply that nothing is staged
 		case err != nil || !ok || !vote.Yes():
 			return v.abort(ctx, vote), nil
 		case last:
@@ -175,7 +178,7 @@ func (v *evaluation) stageRest(ctx context.Context, term uint64, first *command.
 	}
 }
 
-// keep keeps rows of changes that are staged.
+// bufferRows buffers the RETURNING rows of changes that have been staged.
 func (v *evaluation) keep(rows [][]byte) {
 	v.rows = append(v.rows, rows...)
 	for _, row := range rows {
@@ -183,8 +186,8 @@ func (v *evaluation) keep(rows [][]byte) {
 	}
 }
 
-// encodeNext encodes a command that next has made. Only the last one stands for the one that was sent;
-// the others have no id.
+// encodeNext encodes a command built by leaderEvaluation.next. Only the last command carries the ID of the client's
+// original command. The others have no ID.
 func encodeNext(sent []byte, body *command.Prepare, last bool) []byte {
 	if last {
 		return command.WithBody(sent, body)
@@ -192,15 +195,15 @@ func encodeNext(sent []byte, body *command.Prepare, last bool) []byte {
 	return command.AppendCommand(nil, &command.Command{Body: body})
 }
 
-// abort gives up what was staged of a transaction that is not prepared, and will not be. It returns why:
-// the vote, or if that is nil that the leader could not go on.
+// abort discards the staged changes of a transaction that is not prepared and never will be. It returns vote, or a
+// command.Outdated rejection if vote is nil because the leader could not continue.
 func (v *evaluation) abort(ctx context.Context, vote *command.Vote) *command.Vote {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
 	defer cancel()
 	body := &command.Conclude{Abort: []object.TransactionID{v.body.(*command.Prepare).Transaction}}
 	e, err := v.r.enter(ctx, command.AppendCommand(nil, &command.Command{Body: body}), body)
 	if err == nil {
-		_, _ = e.result(ctx) // without it the sender does, or the partition's leader after a while
+		_, _ = e.result(ctx) // if this fails, the sender or the leader's recovery aborts it later
 	}
 	if vote == nil {
 		vote = refusedVote(command.Outdated)

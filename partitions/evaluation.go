@@ -14,64 +14,67 @@ import (
 )
 
 const (
-	// What is computed beside the log is one command up to so many changes and bytes. What is more is
-	// staged, and carried out, in commands of stagedChanges at most: each takes a few milliseconds, and
-	// others' go between.
+	// The result of an evaluation on the leader is proposed as one command if it is within maxEntryChanges and
+	// maxEntryBytes. A larger result is staged and applied in commands of at most maxStagedChanges. Each of those
+	// takes a few milliseconds, and other commands can run between them.
 	entryChanges  = 4096
 	entryBytes    = 1 << 20
 	stagedChanges = 256
-	// evaluatedBytes bounds what an evaluation keeps before it stages that.
+	// maxEvaluatedBytes limits the changes that an evaluation buffers before it stages them.
 	evaluatedBytes = 16 << 20
-	// optimisticRounds is how often a command is evaluated anew because something has changed
-	// before who would change more has to wait.
+	// optimisticRounds is how many times a command is re-evaluated after concurrent writes before it takes a latch
+	// that blocks further writers.
 	optimisticRounds = 3
-	// hastyWait is for how long one that must not wait for locks waits for what was let in before
-	// it, and abortTime how long it may take to give up what was staged.
+	// noWaitTimeout is how long a no-wait command waits for conflicting commands that were admitted before it.
+	// abortTimeout limits the time for discarding staged changes.
 	hastyWait = 100 * time.Millisecond
 	abortTime = 5 * time.Second
-	// lockedSpans bounds the ranges of one table that a command locks in the log, where each is compared with all that
-	// others want of the table. More are locked with what is between them.
+	// maxLockedSpans limits the key ranges per table that one command locks in the state machine. Each range has to
+	// be compared with every other lock request on the table. If there are more ranges, they are merged, which also
+	// locks the gaps between them.
 	lockedSpans = 16
-	// manyCompared are the objects of a part from which on it pays that the leader compares them for all replicas.
+	// minLeaderValidated is the number of objects from which it is cheaper to validate them once on the leader than
+	// on every replica.
 	manyCompared = 64
 )
 
-// evaluation is a command whose cost has no known bound: the partition's leader evaluates it beside the
-// log, where it can be cancelled and holds nobody up, and proposes what it changes. That is let into the
-// log if nothing has changed that it rests on; else what has changed is evaluated again.
+// leaderEvaluation is the evaluation of a command of unbounded cost. The partition's leader evaluates the command
+// before proposing it, so that the work can be canceled and does not block the log. The resulting changes are
+// proposed if the read set is unchanged. Otherwise the changed objects are evaluated again.
 type evaluation struct {
 	r     *replica
 	body  command.Body
-	write *command.Write // of body; nil: it has Ranges only
-	part  command.Part   // of body; of a Write: empty
-	// compared are those of its effects that the leader compares for all replicas; see comparesMany.
+	write *command.Write // the Write in body; nil if body only needs validation
+	part  command.Part   // the Part in body; empty if body is a Write
+	// validated lists the effects that the leader validates on behalf of all replicas. See validatesOnLeader.
 	compared []command.Effect
 	reads    *readSet
-	locks    []command.Range // that its commands lock
+	locks    []command.Range // key ranges that the proposed commands lock
 	seed     uint64
-	room     int           // how many changes it may have; 0: it is staged
-	wait     time.Duration // for how long it may wait for others; 0: as long as its sender does
+	room     int           // limit for a single command; 0 if the changes are staged in several
+	wait     time.Duration // timeout for waiting on other commands; 0 means no timeout
 
-	changes []change // ascending by id, where the Write is over spans
+	changes []change // sorted by ID if the Write covers spans
 	bytes   int
-	left    []command.Span // not evaluated yet, for want of room
-	result  command.Result // without the rows of changes
-	rows    [][]byte       // of changes that are staged
+	left    []command.Span // spans not yet evaluated because a size limit was reached
+	result  command.Result // excludes the RETURNING rows that are stored in changes
+	rows    [][]byte       // RETURNING rows of the changes that are already staged
 	staged  bool
 
-	held     memory.Hold // for what is evaluated
-	returned int64       // bytes of rows
+	held     memory.Hold // memory reserved for the evaluated changes
+	returned int64       // total size of rows
 }
 
-// change is what is done to an object, and the row of RETURNING for it.
+// evaluatedChange is the effect of a Write on one object, with its RETURNING row.
 type change struct {
 	effect command.Effect
 	row    []byte
-	bytes  int // that it counts for, entries of indexes included
+	bytes  int // size of the change, including its index entries
 }
 
-// comparesMany reports whether one of so many commands of an entry has many objects that the leader can compare for all replicas. Its
-// transaction has to end in that entry, as it locks nothing that has left the command.
+// validatesOnLeader reports whether body has enough objects that the leader should validate them on behalf of all
+// replicas. commands is the number of commands in the log entry. The transaction must commit within that entry,
+// because objects that are removed from the command are not locked.
 func comparesMany(body command.Body, commands int) bool {
 	b, ok := body.(*command.Prepare)
 	if !ok || len(b.Part.Effects) < manyCompared || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.Loaded) > 0 {
@@ -86,10 +89,11 @@ func comparesMany(body command.Body, commands int) bool {
 	return n >= manyCompared
 }
 
-// onlyCompared reports whether a replica would look an effect's object up for nothing but to compare it.
+// onlyValidated reports whether a replica would look up the effect's object only to check its revision.
 func onlyCompared(e *command.Effect) bool { return e.Kind == command.EffectNone || e.Revision == 0 }
 
-// takeCompared makes compared. What exists and is not written leaves the part; of absent objects the log still decides whose they are.
+// extractValidated fills v.validated and returns the IDs in it. Existing objects that are only read are removed
+// from v.part. Absent objects stay, because the state machine must still check which partition owns them.
 func (v *evaluation) takeCompared() (ids []object.ID) {
 	all := v.part.Effects
 	v.compared, v.part.Effects, ids = make([]command.Effect, 0, len(all)), nil, make([]object.ID, 0, len(all))
@@ -105,7 +109,7 @@ func (v *evaluation) takeCompared() (ids []object.ID) {
 	return ids
 }
 
-// newEvaluation begins that of one of so many commands of an entry.
+// newEvaluation starts the evaluation of body. commands is the number of commands in the log entry.
 func newEvaluation(ctx context.Context, r *replica, body command.Body, commands int) (*evaluation, error) {
 	v := &evaluation{r: r, body: body, held: r.cfg.hold()}
 	switch b := body.(type) {
@@ -117,11 +121,11 @@ func newEvaluation(ctx context.Context, r *replica, body command.Body, commands 
 			v.write = b.Part.Writes[0]
 		}
 		if len(b.Part.Writes) > 1 || v.write != nil && len(b.Part.Effects) > 0 {
-			return nil, pgerror.New(pgerror.InternalError, "several writes of one command that have to be evaluated")
+			return nil, pgerror.New(pgerror.InternalError, "cannot evaluate multiple writes in one command")
 		}
 		if !b.Wait {
 			v.wait = hastyWait
-		} else if b.Participants[0] != r.id || b.Continues { // it holds locks
+		} else if b.Participants[0] != r.id || b.Continues { // the transaction already holds locks
 			v.wait = orderedTime
 		}
 	}
@@ -149,7 +153,7 @@ func newEvaluation(ctx context.Context, r *replica, body command.Body, commands 
 	return v, nil
 }
 
-// rangeLocks are few ranges for each table that have all of a set.
+// rangeLocks returns key ranges that cover set, at most maxLockedSpans per table.
 func rangeLocks(set command.SpanSet) (ranges []command.Range) {
 	for len(set) > 0 {
 		table, n := set[0].Start.Table(), 1
@@ -161,7 +165,8 @@ func rangeLocks(set command.SpanSet) (ranges []command.Range) {
 	return ranges
 }
 
-// atOnce is how many changes the evaluation of one of several commands of an entry may have.
+// changeLimit returns the maximum number of changes for this command if the log entry holds the given number of
+// commands.
 func (v *evaluation) atOnce(commands int) int {
 	n := entryChanges
 	if v.write != nil {
@@ -177,8 +182,8 @@ func (v *evaluation) close() {
 
 func (v *evaluation) hasty() bool { return v.wait == hastyWait }
 
-// run evaluates what has changed since the last time; with all everything. A vote that is not
-// yes is the answer to the command.
+// run re-evaluates the objects that changed since the previous call, or everything if all is set. Any vote other
+// than yes is the final outcome of the command.
 func (v *evaluation) run(ctx context.Context, all bool) (*command.Vote, error) {
 	waiting, cancel := ctx, context.CancelFunc(func() {})
 	if v.wait > 0 {
@@ -208,7 +213,8 @@ func (v *evaluation) run(ctx context.Context, all bool) (*command.Vote, error) {
 	return v.evaluate(ctx, false)
 }
 
-// compare compares the Ranges that were read, and compared; of nil changes all.
+// validate checks that the key ranges and objects that the transaction read are unchanged. It checks only those
+// affected by changed, or all of them if changed is nil.
 func (v *evaluation) compare(ctx context.Context, changed []object.ID) (*command.Vote, error) {
 	part := command.Part{Tables: v.part.Tables, Effects: v.compared}
 	if changed != nil {
@@ -238,8 +244,8 @@ func (v *evaluation) compare(ctx context.Context, changed []object.ID) (*command
 	return v.asLocked(&out.Vote), nil
 }
 
-// asLocked is a vote that says Locked of what another transaction is about to change, where who
-// computes beside the log is told Awaited.
+// asLocked converts a command.Awaited rejection to command.Locked if the command cannot be waiting for a move.
+// Evaluation on the leader also reports command.Awaited for objects that another transaction is about to change.
 func (v *evaluation) asLocked(vote *command.Vote) *command.Vote {
 	if vote != nil && vote.Refusal != nil && vote.Refusal.Reason == command.Awaited && !mayAwait(v.body) {
 		return refusedVote(command.Locked)
@@ -251,7 +257,7 @@ func refusedVote(reason command.Reason) *command.Vote {
 	return &command.Vote{Refusal: &command.Refusal{Reason: reason}}
 }
 
-// evaluateAgain evaluates a Write over spans for some objects in them.
+// reevaluate evaluates a Write over spans again, for the given objects only.
 func (v *evaluation) evaluateAgain(ctx context.Context, ids []object.ID) (*command.Vote, error) {
 	v.changes = slices.DeleteFunc(v.changes, func(c change) bool {
 		_, found := slices.BinarySearch(ids, c.effect.ID)
@@ -278,13 +284,13 @@ func (v *evaluation) evaluateAgain(ctx context.Context, ids []object.ID) (*comma
 	return &command.Vote{}, nil
 }
 
-// evaluate evaluates the Write over its targets, or over what is left of its spans, as far as there is
-// room. locked says that these are locked in the log.
+// evaluate evaluates the Write on its targets or its remaining spans, until it is done or reaches a size limit.
+// locked means that the transaction already holds their locks in the state machine.
 func (v *evaluation) evaluate(ctx context.Context, locked bool) (*command.Vote, error) {
 	for {
 		w := *v.write
 		w.Spans, w.Context.Seed = v.left, v.seed
-		v.seed++ // what is random is not to be the same again
+		v.seed++ // do not repeat the same random values
 		got, err := v.r.evaluateBeside(ctx, &command.Evaluate{Write: &w}, &v.held, v.hasty(), locked)
 		if err != nil {
 			return nil, err
@@ -297,9 +303,9 @@ func (v *evaluation) evaluate(ctx context.Context, locked bool) (*command.Vote, 
 		switch {
 		case len(v.write.Spans) > 0 && v.room > 0 && (len(v.changes) > v.room || v.bytes > entryBytes):
 			if _, single := v.body.(*command.Write); single {
-				return &command.Vote{}, nil // it has a Rest
+				return &command.Vote{}, nil // the result's Rest field covers the remainder
 			}
-			return refusedVote(command.Withdrawn), nil // it takes more than one entry
+			return refusedVote(command.Withdrawn), nil // too large for one log entry
 		case len(v.write.Spans) == 0 && v.room > 0 && len(v.changes) > 1 && v.bytes > entryBytes:
 			return refusedVote(command.Withdrawn), nil
 		case len(v.left) == 0 || v.bytes+len(v.changes)*reads.ChangeBytes > evaluatedBytes:
@@ -319,7 +325,7 @@ func (v *evaluation) add(got *command.Evaluation) {
 	keys := got.KeyBytes / max(len(got.Effects), 1)
 	for i, e := range got.Effects {
 		if single && e.Kind == command.EffectNone {
-			continue // the read set tells of it, and nothing is locked for others
+			continue // the read set covers this object, and it needs no lock
 		}
 		c := change{effect: e}
 		if each {
@@ -331,8 +337,8 @@ func (v *evaluation) add(got *command.Evaluation) {
 	}
 }
 
-// next is the next command with what was computed: as much as may go into one entry. last says that
-// nothing is left then.
+// next builds the next command from as many evaluated changes as fit in one log entry. last reports whether it is
+// the final command.
 func (v *evaluation) next(term uint64) (body *command.Prepare, last bool) {
 	n, bytes := 0, 0
 	_, single := v.body.(*command.Write)
@@ -382,7 +388,7 @@ func (v *evaluation) next(term uint64) (body *command.Prepare, last bool) {
 	return body, last
 }
 
-// spansFrom is the part of spans that begins with an id.
+// spansFrom returns the portions of spans at or after id.
 func spansFrom(spans []command.Span, id object.ID) (rest []command.Span) {
 	for _, s := range spans {
 		if s.Start = max(s.Start, id); s.Start < s.End {

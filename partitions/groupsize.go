@@ -8,14 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// What a partition counts for one question about the sizes of groups. Those that come after that are not known.
+// Limits on the work for one PlacementGroupSizes request. Once a limit is reached, the remaining sizes are reported
+// as unknown.
 const (
 	countedRows = 1 << 20
 	countedTime = 250 * time.Millisecond
 )
 
-// GroupSizes asks the leader of a partition how large groups are that live there, those that matter most first. A
-// size is nil where it would take too long to count.
+// PlacementGroupSizes asks a partition's leader for the sizes of placement groups stored there. List the most
+// important ones first: a size is nil if counting it would take too long.
 func (c *Client) GroupSizes(ctx context.Context, p object.PartitionID, groups []object.ID) ([]*Size, error) {
 	request := binary.AppendUvarint(partitionRequest(p), uint64(len(groups)))
 	for _, id := range groups {

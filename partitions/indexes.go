@@ -7,12 +7,12 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Whoever creates an index has its partitions build it, and waits for that. Where he has gone, or could not
-// wait because the index was part of a transaction, the partitions' leaders go on: every indexEvery they look
-// whether something is left to do.
+// indexCheckInterval is how often partition leaders check for unfinished index builds and resume them. Normally the
+// session that creates an index drives the build and waits for it. A build is left unfinished if that session ends,
+// or if it could not wait because the index was created inside a transaction.
 const indexEvery = time.Second
 
-// indexLoop builds indexes of partitions that this node leads. It runs until Close.
+// indexLoop builds the unfinished indexes of the partitions that this node leads. It runs until Close.
 func (c *Client) indexLoop() {
 	ticker := time.NewTicker(indexEvery)
 	defer ticker.Stop()
@@ -32,7 +32,7 @@ func (c *Client) indexLoop() {
 	}
 }
 
-// unbuilt are the indexes that are to be built in the partitions that this node leads.
+// unbuiltIndexes returns the unfinished indexes of the partitions that this node leads.
 func (s *Service) unbuilt() map[object.PartitionID][]command.BuildIndex {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -48,7 +48,7 @@ func (s *Service) unbuilt() map[object.PartitionID][]command.BuildIndex {
 	return all
 }
 
-// buildIndex builds an index in one partition, a part in each entry of the log. It reports false where it did not come to the end.
+// buildIndex builds an index in one partition, one batch per log entry. It reports whether the build finished.
 func (c *Client) buildIndex(p object.PartitionID, b *command.BuildIndex) bool {
 	for {
 		began := time.Now()

@@ -11,38 +11,38 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// inspectedLocks bounds the locks that a partition lists.
+// maxListedLocks limits the number of locks that a partition lists.
 const inspectedLocks = 4096
 
-// Transaction is what one partition knows of one transaction.
+// Transaction describes a transaction as seen by one partition.
 type Transaction struct {
 	ID        object.TransactionID     `json:"id"`
 	Partition object.PartitionID       `json:"partition"`
 	State     command.TransactionState `json:"state"`
-	// Owner is the session's transaction whose locks it may pass; zero: none.
+	// Owner is the session transaction whose row locks do not block this one. It is zero if there is none.
 	Owner        object.TransactionID   `json:"owner"`
 	Participants []object.PartitionID   `json:"participants,omitempty"`
 	Waiting      bool                   `json:"waiting,omitempty"`
 	WaitsFor     []object.TransactionID `json:"waitsFor,omitempty"`
-	// Age is how long the partition's leader has known it in this state; negative where
-	// it has not noticed it yet.
+	// Age is how long the partition's leader has seen the transaction in this state. It is negative if the leader's
+	// recovery loop has not seen the transaction yet.
 	Age time.Duration `json:"age"`
 }
 
-// Lock is a lock that is held or waited for in a partition.
+// Lock describes a lock that is held or requested in a partition.
 type Lock struct {
 	Partition object.PartitionID `json:"partition"`
-	// Span is what is locked: everything where it is empty. Object is set where it is a
-	// single one.
+	// Span is the locked key range. An empty span covers everything. Object is set if the lock covers a single
+	// object.
 	Span        command.Span         `json:"span"`
 	Object      object.ID            `json:"object,omitempty"`
 	Mode        string               `json:"mode"`
-	Transaction object.TransactionID `json:"transaction"` // zero: a single command
+	Transaction object.TransactionID `json:"transaction"` // zero for a command outside a transaction
 	Waiting     bool                 `json:"waiting,omitempty"`
 }
 
-// inspection is what a leader tells of transactions. Ids of objects are bytes, which
-// JSON would not keep.
+// inspectResponse is a leader's report on its transactions and locks. Locks are sent as wireLock because object IDs
+// are arbitrary bytes, which JSON strings would not preserve.
 type inspection struct {
 	Transactions []Transaction `json:"transactions"`
 	Locks        []wireLock    `json:"locks"`
@@ -107,8 +107,8 @@ func (s *Service) handleTransactions(_ context.Context, _ object.NodeID, req []b
 	return json.Marshal(out)
 }
 
-// Transactions asks the leaders of partitions what they know of transactions.
-// Partitions whose leader does not answer until ctx ends are left out.
+// Transactions returns the transactions known to the leaders of the given partitions. It omits partitions whose
+// leader does not respond before ctx ends.
 func (c *Client) Transactions(ctx context.Context, parts []object.PartitionID) []Transaction {
 	var out []Transaction
 	for _, one := range c.inspect(ctx, parts, false) {
@@ -117,8 +117,8 @@ func (c *Client) Transactions(ctx context.Context, parts []object.PartitionID) [
 	return out
 }
 
-// Locks asks the leaders of partitions for locks that are held or waited for, some
-// thousands of each. Partitions whose leader does not answer until ctx ends are left out.
+// Locks returns the held and requested locks of the given partitions, up to a few thousand for each. It omits
+// partitions whose leader does not respond before ctx ends.
 func (c *Client) Locks(ctx context.Context, parts []object.PartitionID) []Lock {
 	var out []Lock
 	for _, one := range c.inspect(ctx, parts, true) {
@@ -131,7 +131,7 @@ func (c *Client) Locks(ctx context.Context, parts []object.PartitionID) []Lock {
 	return out
 }
 
-// inspect asks the leaders side by side.
+// inspect queries the partitions' leaders concurrently.
 func (c *Client) inspect(ctx context.Context, parts []object.PartitionID, locks bool) []inspection {
 	out := make([]inspection, len(parts))
 	var asking sync.WaitGroup

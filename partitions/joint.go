@@ -14,13 +14,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// jointAttempts is how often a transaction whose participants share a group is attempted
-// in one entry of its log. It meets locks only of transactions that are not of that
-// kind, which hold them for a round or two; but then it gets into the queues, where
-// nobody overtakes it.
+// singleEntryAttempts is how many times a transaction within one Raft group tries a single-entry commit. It can
+// only hit the locks of two-phase commits, which are held for a round or two. After these attempts it waits in the
+// lock queues, so that later transactions cannot starve it.
 const jointAttempts = 3
 
-// together reports whether all participants are in one group.
+// sameRaftGroup reports whether there are several participants and all are in one Raft group.
 func (c *Client) together(participants []object.PartitionID) bool {
 	if c.cfg.Group == nil || len(participants) < 2 {
 		return false
@@ -33,24 +32,25 @@ func (c *Client) together(participants []object.PartitionID) bool {
 	return ok
 }
 
-// joint is a transaction that is executed in one entry of the log of its participants.
+// singleEntryCall is the client side of a single-entry commit: commands for several partitions that execute
+// atomically in one log entry.
 type joint struct {
 	c       *Client
-	assign  []byte // the oracle's command; nil: it takes no part
-	calls   []call // in the order of the transaction's shares
-	request []byte // of methodJoint
+	assign  []byte // command for the oracle; nil if the oracle is not involved
+	calls   []call // one per participant, in participant order
+	request []byte // encoded methodSingleEntry request
 }
 
-// ErrApart is returned by Found where the parts cannot be executed in an entry of the
-// oracle's log. Nothing was done.
+// ErrNotSingleEntry is returned by AssignAndCreate if the transaction cannot be executed in one entry of the
+// oracle's log. Nothing was changed.
 var ErrApart = errors.New("the partitions do not share the oracle's log, or the parts are too large")
 
-// Found has parts executed that create objects whose ids have no location yet: assign,
-// a command of the oracle, gives them one in the same entry of the log. It is committed
-// where all votes are yes; else nothing took effect, and nothing will. Then the ids may
-// have been assigned before, and are to be asked about. It is one attempt, which does
-// not wait for locks. version is that of the new locations; 0 where it is not known.
-// Errors are ErrApart and those of Transact.
+// AssignAndCreate executes a transaction that creates objects whose IDs have no location yet. assign is an oracle
+// command that assigns the locations in the same log entry. It makes one attempt and does not wait for locks.
+//
+// The transaction is committed if all votes are yes. Otherwise it has no effect, and the caller should look up the
+// IDs, because they may already have locations. version is the version of the new locations, or 0 if it is unknown.
+// The error is ErrNotSingleEntry or one of the errors of Transact.
 func (c *Client) Found(ctx context.Context, t *command.Transaction, assign []byte) (version object.LocationVersion, votes []*command.Vote, err error) {
 	participants, err := participantsOf(t)
 	if err != nil {
@@ -77,9 +77,9 @@ func (c *Client) Found(ctx context.Context, t *command.Transaction, assign []byt
 	return assigned.Version, votes, nil
 }
 
-// jointly makes one attempt in one entry, with the oracle where assign is not nil. The
-// votes are in the order of the parts. It takes effect if all are yes; one that is
-// refused as Withdrawn says that it cannot be done in one entry.
+// commitSingleEntry makes one single-entry attempt, which includes the oracle if assign is not nil. It returns the
+// votes in the order of the parts. The transaction is committed if all are yes. A command.Withdrawn rejection means
+// that the transaction does not fit in one log entry.
 func (x *transaction) jointly(ctx context.Context, assign []byte) (*command.Assigned, []*command.Vote, error) {
 	j := joint{c: x.c, assign: assign, calls: make([]call, 0, len(x.shares))}
 	defer j.end()
@@ -121,7 +121,7 @@ func (x *transaction) jointly(ctx context.Context, assign []byte) (*command.Assi
 	return assigned, votes, nil
 }
 
-// add takes a participant's command in.
+// add appends a participant's command to the call.
 func (j *joint) add(ctx context.Context, p object.PartitionID, body command.Body) error {
 	sequence, acknowledged, err := j.c.lane(p).begin(ctx)
 	if err != nil {
@@ -133,15 +133,15 @@ func (j *joint) add(ctx context.Context, p object.PartitionID, body command.Body
 	return nil
 }
 
-// end says that the commands will not be sent any more.
+// end releases the commands' sequence numbers. The commands must not be resent afterwards.
 func (j *joint) end() {
 	for i := range j.calls {
 		j.c.lane(j.calls[i].p).end(j.calls[i].id.Sequence)
 	}
 }
 
-// send has the commands executed, at most once. When ctx ends while it is not known
-// whether they were, their answer is fetched, for up to the Grace.
+// send executes the commands at most once. If ctx ends while the outcome is unknown, send keeps trying to fetch the
+// outcome for up to ClientConfig.GracePeriod.
 func (j *joint) send(ctx context.Context) ([]any, error) {
 	r := route{c: j.c, p: j.calls[0].p, l: j.c.lane(j.calls[0].p)}
 	outcomes, err := j.try(ctx, &r)
@@ -172,7 +172,7 @@ func (j *joint) try(ctx context.Context, r *route) ([]any, error) {
 	})
 }
 
-// ask asks one node; see Client.ask.
+// sendToNode sends the commands to one node. See Client.sendToNode.
 func (j *joint) ask(ctx context.Context, node object.NodeID, conclusive bool) ([]any, error) {
 	if node == j.c.node && j.c.service != nil {
 		commands := make([]jointCommand, len(j.calls))
@@ -216,7 +216,6 @@ func (j *joint) ask(ctx context.Context, node object.NodeID, conclusive bool) ([
 	return outcomes, nil
 }
 
-// appendPiece appends bytes with their length.
 func appendPiece(dst, piece []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(piece))), piece...)
 }
@@ -230,11 +229,11 @@ func takePiece(b []byte) (piece, rest []byte, err error) {
 	return b[n:end:end], b[end:], nil
 }
 
-// assignFlag is the bit of the first byte of a call of methodJoint that says that the
-// oracle's command comes before those of the partitions. On the wire: append only.
+// assignFlag is set in the first byte of a methodSingleEntry request if an oracle command precedes the partitions'
+// commands. It is part of the wire format.
 const assignFlag byte = 2
 
-// jointCommand is a participant's command.
+// partitionCommand is a command for one partition, in both encoded and decoded form.
 type jointCommand struct {
 	partition object.PartitionID
 	encoded   []byte
@@ -288,9 +287,9 @@ func (s *Service) handleJoint(ctx context.Context, from object.NodeID, req []byt
 	return answer, nil
 }
 
-// executeJointly has commands executed by this node's replicas of their partitions, in
-// one entry of the group that these share. assign is the oracle's command, whose outcome
-// comes first then; nil where it takes no part. See replica.execute.
+// executeSingleEntry executes commands on the local replicas of their partitions, in one log entry of the Raft
+// group that they share. If assign is not nil, it is a command for the oracle, and its outcome comes first in the
+// result. See also replica.execute.
 func (s *Service) executeJointly(ctx context.Context, from object.NodeID, assign []byte, commands []jointCommand, conclusive bool) ([]any, error) {
 	if len(commands) == 0 {
 		return nil, errMalformed
@@ -363,8 +362,8 @@ func (s *Service) executeJointly(ctx context.Context, from object.NodeID, assign
 	return outcomes, nil
 }
 
-// enterTogether proposes commands in one entry, after what is not bounded was evaluated. Those
-// that are late must not be executed any more: only what became of them is asked.
+// evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. If late
+// is set, the commands must not be executed any more, and only the outcome of an earlier attempt is fetched.
 func enterTogether(ctx context.Context, replicas []*replica, commands []jointCommand, addressed []replication.Addressed, conclusive, late bool) (any, error) {
 	bounded := !late
 	for i, r := range replicas {
@@ -378,7 +377,7 @@ func enterTogether(ctx context.Context, replicas []*replica, commands []jointCom
 		for i, c := range commands {
 			addressed[first+i].Command = c.encoded
 		}
-	case first > 0: // it cannot be evaluated before the oracle has found places
+	case first > 0: // evaluation needs the locations, which the oracle has not assigned yet
 		return nil, replication.ErrTooLarge
 	default:
 		return executeEvaluated(ctx, replicas, commands)
@@ -394,7 +393,7 @@ func enterTogether(ctx context.Context, replicas []*replica, commands []jointCom
 	return e.result(ctx)
 }
 
-// costOf is what it costs to execute commands in one entry.
+// costOf returns the total estimated execution time of the commands.
 func costOf(replicas []*replica, commands []jointCommand) (all time.Duration) {
 	for i, r := range replicas {
 		all += r.machine.Cost(commands[i].body)
@@ -402,8 +401,7 @@ func costOf(replicas []*replica, commands []jointCommand) (all time.Duration) {
 	return all
 }
 
-// jointRefusal is the answer to commands of which one is refused before it gets into
-// the log.
+// singleEntryRejection builds the outcomes of a log entry that is not proposed because commands[at] was rejected.
 func jointRefusal(assign []byte, commands []jointCommand, at int, reason command.Reason) []any {
 	outcomes := make([]any, 0, len(commands)+1)
 	if assign != nil {

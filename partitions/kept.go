@@ -8,27 +8,27 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// renewal is how often the nodes that hold the states of a kept snapshot are told that it
-// is still wanted. Config.PinIdle is longer.
+// keepAliveInterval is how often a snapshot renews its pins on the nodes that hold them. It must be shorter than
+// Config.PinIdle.
 const renewal = 15 * time.Second
 
-// keeping is how long a snapshot is kept though nobody reads from it.
+// snapshotKeepAlive holds the timer and deadline that keep an idle snapshot from expiring.
 type keeping struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	timer *time.Timer
 	until time.Time
-	over  bool // until has come
+	over  bool // the deadline in until has passed
 }
 
 func errSnapshotTooOld() *pgerror.Error {
 	return pgerror.New(pgerror.SnapshotTooOld, "snapshot too old").
-		WithDetail("What a snapshot shows cannot be removed from disk while it is kept.").
-		WithHint("The configuration's limits.snapshot-age says how long it may be.")
+		WithDetail("Data that is visible to a snapshot cannot be removed from disk while the snapshot is open.").
+		WithHint("The setting limits.snapshot-age controls the maximum age of a snapshot.")
 }
 
-// Keep has the snapshot kept until Close, however long nobody reads from it, but no longer
-// than most: then its calls fail with 72000. It is lost all the same with a node that
-// holds a part of it: nobody else has that state.
+// KeepAlive keeps the snapshot from expiring while it is idle, until Close or for at most the given duration. After
+// that duration, its methods fail with 72000. The snapshot is still lost if a node that holds one of its pinned
+// states stops, because no other node has that state.
 func (s *Snapshot) Keep(most time.Duration) {
 	k := &s.keeping
 	k.mu.Lock()
@@ -37,7 +37,8 @@ func (s *Snapshot) Keep(most time.Duration) {
 	k.timer = time.AfterFunc(min(renewal, most), s.renew)
 }
 
-// renew tells the nodes, and comes again.
+// renew refreshes the snapshot's pins and schedules the next renewal. It closes the snapshot once the deadline has
+// passed.
 func (s *Snapshot) renew() {
 	k := &s.keeping
 	k.mu.Lock()
@@ -54,7 +55,7 @@ func (s *Snapshot) renew() {
 	s.c.startBackground(func() {
 		ctx, cancel := context.WithTimeout(s.c.closingContext, closeTimeout)
 		defer cancel()
-		for p, part := range s.parts { // any question does; what is lost the next read tells
+		for p, part := range s.parts { // any request refreshes a pin; the next read reports a lost one
 			_, _ = s.c.arrivedIn(ctx, p, part.pinned.Pin, nil)
 		}
 		k.mu.Lock()
@@ -65,7 +66,7 @@ func (s *Snapshot) renew() {
 	})
 }
 
-// end stops renewing.
+// end stops the renewals.
 func (k *keeping) end() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

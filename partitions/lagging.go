@@ -8,14 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// The copy of a large group never catches up with writers who change more than a step takes between any two steps. So the leader keeps
-// them out of the log until the switch is in it, for longestHold at most. Where that was in vain they have holdGap for themselves.
+// The copy of a large, moving placement group never catches up if writers change more rows than each copy step
+// transfers. The leader then blocks those writers until the final switch is in the log, for at most maxWriterBlock.
+// If the move still has not finished, the writers run unblocked for writerBlockGap.
 const (
 	longestHold = time.Second
 	holdGap     = 4 * longestHold
 )
 
-// lagging holds the writers of a group whose copy lags, if this node leads its partition and has not held any lately.
+// onCopyLagging blocks writes to a placement group whose copy is lagging. It does nothing if this node does not
+// lead the partition or has blocked writers there recently.
 func (s *Service) lagging(p object.PartitionID, spans []command.Span) {
 	r, err := s.replica(p)
 	if err != nil || !r.group.IsLeader() || !r.holds.CompareAndSwap(false, true) {
@@ -25,7 +27,8 @@ func (s *Service) lagging(p object.PartitionID, spans []command.Span) {
 	time.AfterFunc(longestHold+holdGap, func() { r.holds.Store(false) })
 }
 
-// holdWriters latches the spans of a group until a Depart is let in that may take it, or until close.
+// blockWriters latches the spans of a placement group. The latch is released when a command.Depart that may move
+// the placement group is admitted, or when the returned read set is closed.
 func (a *admission) holdWriters(p object.PartitionID, spans []command.Span) *readSet {
 	s := a.read(p, nil, command.NewSpanSet(spans))
 	a.mu.Lock()
@@ -35,7 +38,8 @@ func (a *admission) holdWriters(p object.PartitionID, spans []command.Span) *rea
 	return s
 }
 
-// heldFor returns the read set that is latched for one of the commands, if that is a Depart that may take its group. mu is held.
+// moveLatchFor returns the read set that blockWriters latched for a command.Depart in commands, or nil if there is
+// none. The caller holds a.mu.
 func (a *admission) heldFor(commands []jointCommand) *readSet {
 	for _, c := range commands {
 		if b, ok := c.body.(*command.Depart); ok && !b.CopyOnly {

@@ -8,23 +8,24 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// lane numbers this node's commands to one partition, and remembers who leads it.
+// clientSession assigns sequence numbers to this node's commands for one partition, which uses them to detect
+// duplicates. It also caches the partition's leader.
 type lane struct {
-	leader atomic.Pointer[object.NodeID] // nil: not known
+	leader atomic.Pointer[object.NodeID] // nil if the leader is unknown
 
-	mu       sync.Mutex // guards what follows
-	base     uint64     // the least sequence that has no answer yet, or the next one
-	answered []bool     // of base, base+1, ... up to the last one given
+	mu       sync.Mutex // guards the fields below
+	base     uint64     // lowest sequence number in flight, or the next one if there is none
+	answered []bool     // answered[i] is true if command base+i has finished
 	limit    int
-	room     chan struct{} // closed when base moves; nil while nobody waits
+	room     chan struct{} // closed when base advances; nil if there are no waiters
 }
 
 func newLane(limit int) *lane { return &lane{base: 1, limit: limit} }
 
-// begin gives a command its sequence. acknowledged is what the sender may say with it.
-// It waits while too many are outstanding. A few that have been so for very long, because
-// they wait for a lock, are left behind: what they are told if they have to be sent
-// again is that their outcome is forgotten.
+// begin assigns the next sequence number to a command. All commands below acknowledged have finished, and the
+// sender passes that value to the partition. begin waits while too many commands are in flight. If only a few old
+// commands are blocking the window, because they wait for locks, it skips past them. If such a command has to be
+// resent, the partition reports that its outcome has expired.
 func (l *lane) begin(ctx context.Context) (sequence, acknowledged uint64, err error) {
 	for {
 		l.mu.Lock()
@@ -51,19 +52,19 @@ func (l *lane) begin(ctx context.Context) (sequence, acknowledged uint64, err er
 	}
 }
 
-// end says that a command will not be sent any more.
+// end marks a command as finished. It must not be resent afterwards.
 func (l *lane) end(sequence uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if sequence < l.base {
-		return // it was left behind
+		return // dropStragglers already skipped it
 	}
 	l.answered[sequence-l.base] = true
 	l.advance()
 }
 
-// leaveBehind moves base past the older half where nearly all of it, and of what is
-// newer, was answered. mu is held.
+// dropStragglers advances base past the older half of the window if at most a quarter of the window is still in
+// flight. It reports whether it did. The caller holds l.mu.
 func (l *lane) leaveBehind() bool {
 	open := 0
 	for _, answered := range l.answered {
@@ -82,7 +83,7 @@ func (l *lane) leaveBehind() bool {
 	return true
 }
 
-// advance moves base up to the first that has no answer. mu is held.
+// advance moves base to the first unfinished command. The caller holds l.mu.
 func (l *lane) advance() {
 	n := 0
 	for n < len(l.answered) && l.answered[n] {
@@ -101,7 +102,7 @@ func (l *lane) advance() {
 	}
 }
 
-// hint returns who led the partition when last heard of; empty where unknown.
+// cachedLeader returns the partition's last known leader, or "" if there is none.
 func (l *lane) hint() object.NodeID {
 	if p := l.leader.Load(); p != nil {
 		return *p

@@ -9,12 +9,14 @@ import (
 	"github.com/ssmr/ssmr/partitions/attempt"
 )
 
-// errNotStaged says that a participant has not taken a command of a load. Its share says why.
-var errNotStaged = errors.New("a participant has not taken a part of the load")
+// errNotStaged means that a participant did not accept a command of a bulk load. The reason is in its
+// participantState.
+var errNotStaged = errors.New("a participant could not stage part of the bulk load")
 
-// load is run for a transaction with a load. The participants stage their parts and lock the load's ranges, one after another;
-// then they stage the load side by side; then one more command prepares each. Until that one is sent the transaction
-// cannot be committed, whatever became of the others.
+// runBulkLoad makes one commit attempt for a transaction with a bulk load. First the participants stage their parts
+// and lock the bulk load's key ranges, one at a time. Then they stage the rows concurrently. Finally, one more
+// command prepares each participant. The transaction cannot commit before that command is sent, whatever the
+// outcome of the earlier ones.
 func (x *transaction) load(ctx context.Context, l *command.Load) ([]*command.Vote, error) {
 	x.register()
 	x.loaded = l.Spans
@@ -34,8 +36,8 @@ func (x *transaction) load(ctx context.Context, l *command.Load) ([]*command.Vot
 	return votes, failure
 }
 
-// lockLoad sends each participant its part, and has it lock the load's ranges. The parts come first: key ranges that were read
-// are compared before the load is in them.
+// lockBulkLoad sends each participant its part, then locks the bulk load's key ranges there. The part goes first so
+// that the key ranges that the transaction read are validated before they contain the loaded rows.
 func (x *transaction) lockLoad() error {
 	for i := range x.shares {
 		s := &x.shares[i]
@@ -54,7 +56,8 @@ func (x *transaction) lockLoad() error {
 	return nil
 }
 
-// stageLoad is a command.Stage. The loads of a node take turns, so that others' commands are not behind a batch of each.
+// stageBulkLoad implements command.Stage. A node stages only one bulk load batch at a time, so that other commands
+// do not queue behind a batch from every bulk load.
 func (x *transaction) stageLoad(parts []command.Share) ([]*command.Vote, error) {
 	select {
 	case x.c.loading <- struct{}{}:
@@ -66,7 +69,7 @@ func (x *transaction) stageLoad(parts []command.Share) ([]*command.Vote, error) 
 	var sending sync.WaitGroup
 	for i := range parts {
 		s := x.share(parts[i].Partition)
-		if s == nil { // it was added meanwhile
+		if s == nil { // the partition was added after the attempt started
 			votes[i] = refusedVote(command.Aborted)
 			continue
 		}
@@ -81,7 +84,8 @@ func (x *transaction) stageLoad(parts []command.Share) ([]*command.Vote, error) 
 	return votes, nil
 }
 
-// sendMore sends a participant a command that is not its last. The vote is nil where the attempt cannot go on.
+// sendNonFinal sends a participant a Prepare that more commands will follow. It returns nil if the attempt cannot
+// continue.
 func (x *transaction) sendMore(s *share, b *command.Prepare) *command.Vote {
 	if x.ctx.Err() != nil {
 		s.err = x.c.notExecuted(x.ctx, s.partition)
@@ -89,9 +93,9 @@ func (x *transaction) sendMore(s *share, b *command.Prepare) *command.Vote {
 	}
 	b.Transaction, b.Participants, b.Owner, b.Grant = x.id, x.participants, x.owner, s.grant
 	b.Wait, b.More, b.Continues = true, true, s.sent > 0
-	patience := orderedTime // it may hold locks that others wait for
+	patience := orderedTime // the transaction may hold locks that others are waiting for
 	if len(b.Loaded) > 0 && len(b.Part.Effects) > 0 {
-		patience = 0 // it meets none
+		patience = 0 // the key ranges are already locked, so this cannot hit a lock
 	}
 	outcome, err := x.c.sendWaiting(x.ctx, s.partition, patience, b)
 	var vote *command.Vote
@@ -103,7 +107,7 @@ func (x *transaction) sendMore(s *share, b *command.Prepare) *command.Vote {
 		s.err = err
 		return nil
 	case vote.Refusal != nil && (vote.Refusal.Reason == command.Aborted || vote.Refusal.Reason == command.Expired):
-		return nil // the next attempt begins anew
+		return nil // the next attempt starts from the beginning
 	case vote.Yes():
 		s.sent++
 	}

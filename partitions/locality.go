@@ -13,93 +13,90 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 )
 
-// Leadership follows the commands. Where the clients of a group are at another node than
-// its leader, every command pays a hop, and what is led by different nodes shares
-// neither messages nor disk syncs. So a leader that gets most commands from one other
-// node hands over to it.
+// Leadership follows the traffic. If a Raft group's clients are on another node than its leader, every command
+// needs an extra network hop. Raft groups with different leaders also cannot share messages or disk syncs. A leader
+// that receives most commands from one other node therefore transfers leadership to that node.
 //
-// Of the reads that a follower answers from its own replica a leader sees its questions,
-// of its own node's it sees all. So where there is doubt, leadership stays.
+// The leader counts every read on its own node. For follower reads it sees only the followers' batched freshness
+// checks. The counts are therefore biased toward keeping the current leader.
 const (
-	// localityWindow is what a decision looks back on. A burst (one batch, the rest after
-	// a slow disk) is shorter; clients that have moved pay the hop for little longer.
+	// localityWindow is the period of traffic that a decision is based on. It is longer than a burst, such as one
+	// batch or the backlog after a disk stall. It is short enough that clients which have moved do not pay for the
+	// extra hop for long.
 	localityWindow = 3 * time.Second
-	// localityLate is the most that may lie between two ticks, which come once a second;
-	// after more this node stood still, and what has gathered says little about who sends.
+	// localityMaxTickGap is the longest acceptable gap between two ticks, which normally come once a second. A
+	// longer gap means that this node stalled, so the counts are unreliable and are discarded.
 	localityLate = 2500 * time.Millisecond
-	// localityShare is what the other node must have sent of all commands. With one half,
-	// two nodes that are equally busy would move it by chance; from two thirds here to two
-	// thirds there, loads must really change.
+	// localityMinShare is the fraction of all commands that the other node must have sent. With one half,
+	// leadership would flap between two equally busy nodes. With two thirds, the traffic must really shift.
 	localityShare = 2.0 / 3
-	// localityRate is how many commands the other node must have sent in a second. A hop
-	// costs it some hundred microseconds for each; a hand-over stops the group for tens of
-	// milliseconds, which it saves again within seconds at this rate.
+	// localityMinRate is how many commands per second the other node must have sent. The extra hop costs a few
+	// hundred microseconds per command, and a transfer stalls the Raft group for tens of milliseconds. At this
+	// rate, a transfer pays off within seconds.
 	localityRate = 20
-	// localityLed is how long this node must have led. In the first seconds come the
-	// commands that were held up by the change, from whoever was quickest to find out.
+	// localityMinTenure is how long this node must have been the leader before it transfers leadership. The first
+	// seconds are not representative: they bring the commands that the leader change delayed, from whichever node
+	// noticed it first.
 	localityLed = 5 * time.Second
-	// localityContact is how old the other node's last acknowledgement may be. Under the
-	// load that is needed here they come all the time, and with slow heartbeats (seconds)
-	// still that often.
+	// localityMaxAckAge is the maximum age of the other node's last Raft acknowledgement. At localityMinRate,
+	// acknowledgements arrive continuously. Even slow heartbeats arrive this often.
 	localityContact = 2 * time.Second
-	// localityBehind is what the other node's log may lack, as a part of what came in the
-	// last second, and localityFew the entries that it may lack in any case. It must have
-	// all before it can lead, and nothing is taken meanwhile.
+	// localityMaxLagFraction is how far the other node's log may lag, as a fraction of the entries appended in the
+	// last second. A lag of localityLagAllowance entries is always accepted. The node must catch up fully before it
+	// can lead, and no commands are accepted until then.
 	localityBehind = 0.1
 	localityFew    = 16
-	// drainMost is for how long a hand-over waits until no transaction has locks, which would be
-	// lost with the leadership; new ones wait meanwhile. Where one takes longer leadership stays:
-	// a hop is the lesser evil.
+	// lockDrainTimeout is how long a leadership transfer waits for transactions to release their row locks, which
+	// the transfer would lose. New transactions wait during that time. After a timeout the transfer is canceled,
+	// because an extra hop is better than lost locks.
 	drainMost = 500 * time.Millisecond
-	// handOverMost bounds one hand-over. Raft gives up after the time of an election.
+	// leaderTransferTimeout limits one leadership transfer. Raft itself gives up after an election timeout.
 	handOverMost = 5 * time.Second
-	// cooldownFirst is the least time from one hand-over of a group to the next by the
-	// same node. It doubles up to cooldownMost each time that there is a next one within
-	// cooldownMemory. So clients that alternate between nodes, at whatever pace, and a
-	// node that is handed the leadership and loses it again, soon cause no more than a
-	// hand-over in five minutes. One that has failed counts: reads have no lease until
-	// the end of the term then, so it must not become a habit either.
+	// minCooldown is the minimum time between two leadership transfers of one Raft group by this node. The cooldown
+	// doubles, up to maxCooldown, for each transfer that follows within cooldownResetAfter. Clients that alternate
+	// between nodes, or a node that keeps losing the leadership, therefore soon cause at most one transfer in five
+	// minutes. Failed transfers also count, because they disable lease reads for the rest of the term.
 	cooldownFirst = 30 * time.Second
 	cooldownMost  = 5 * time.Minute
-	// cooldownMemory is longer than cooldownMost: a hand-over that had to wait for the
-	// pause here, and then for that of the other node, is remembered still.
+	// cooldownResetAfter is the time without transfers after which the cooldown returns to minCooldown. It is long
+	// enough to cover this node's cooldown followed by the other node's.
 	cooldownMemory = 3 * cooldownMost
-	// originsMost bounds the nodes that are told apart; a group has fewer voters.
+	// maxOrigins limits the number of nodes that are counted separately. A Raft group has fewer voters than this.
 	originsMost = 64
 )
 
-// leadership is what locality needs of replication.Group.
+// leadershipControl is the subset of replication.Group that leaderBalancer uses.
 type leadership interface {
 	Role() replication.Role
 	Status() replication.Status
 	TransferLeadership(ctx context.Context, to object.NodeID) error
 }
 
-// locality sees where the commands of the groups that this node leads come from, and
-// hands groups over to where most do.
+// leaderBalancer tracks which nodes send commands to the Raft groups that this node leads. It transfers the
+// leadership of a Raft group to the node that sends the most.
 type locality struct {
 	self object.NodeID
 	log  *slog.Logger
 
-	ctx     context.Context // ends with close
+	ctx     context.Context // canceled by close
 	stop    context.CancelFunc
-	running sync.WaitGroup // hand-overs; added to under mu, while not closed
+	running sync.WaitGroup // running transfers; added to only under mu and before close
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	seats  map[object.GroupID]*seat
 	closed bool
 }
 
-// newLocality returns one without groups. The caller calls tick once a second, from one
-// goroutine, and close at the end.
+// newLeaderBalancer returns a balancer without Raft groups. The caller must call tick once a second from a single
+// goroutine, and close when done.
 func newLocality(self object.NodeID, log *slog.Logger) *locality {
 	l := &locality{self: self, log: log, seats: make(map[object.GroupID]*seat)}
 	l.ctx, l.stop = context.WithCancel(context.Background())
 	return l
 }
 
-// add takes a group in. Whoever serves its commands tells the origins that it returns,
-// which are the same however often a group is added.
+// add registers a Raft group and returns the counters in which the caller must record its commands. Adding the same
+// Raft group again returns the same counters.
 func (l *locality) add(id object.GroupID, g leadership, t *locks.Table) *origins {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +108,7 @@ func (l *locality) add(id object.GroupID, g leadership, t *locks.Table) *origins
 	return &s.origins
 }
 
-// tick decides for each group that this node leads whether another should.
+// tick decides, for each Raft group that this node leads, whether to transfer leadership.
 func (l *locality) tick(now time.Time) {
 	l.mu.Lock()
 	seats := make([]*seat, 0, len(l.seats))
@@ -129,7 +126,7 @@ func (l *locality) tick(now time.Time) {
 	}
 }
 
-// handOver begins to hand a group over.
+// startTransfer starts a leadership transfer in the background.
 func (l *locality) handOver(s *seat, p pull, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,23 +142,23 @@ func (l *locality) handOver(s *seat, p pull, now time.Time) {
 		select {
 		case <-s.locks.Drain():
 		case <-time.After(drainMost):
-			log.Info("leadership stays where transactions have locks")
+			log.Info("leadership transfer skipped because transactions hold locks")
 			return
 		case <-l.ctx.Done():
 			return
 		}
-		log.Info("leadership goes to the node that commands come from",
+		log.Info("transferring leadership to the node that sends most commands",
 			"share", math.Round(p.share*100)/100, "per_second", math.Round(p.perSecond))
 		ctx, cancel := context.WithTimeout(l.ctx, handOverMost)
 		defer cancel()
 		if err := s.group.TransferLeadership(ctx, p.node); err != nil && l.ctx.Err() == nil {
-			log.Info("leadership could not be handed over", "err", err)
+			log.Info("could not transfer leadership", "err", err)
 		}
 	})
 }
 
-// close ends the hand-over that may be under way, and begins none any more. Calling it
-// again is harmless. The node's own drain of its groups comes after it.
+// close cancels running transfers and prevents new ones. It is idempotent. Call it before the node drains its Raft
+// groups at shutdown.
 func (l *locality) close() {
 	l.mu.Lock()
 	l.closed = true
@@ -170,25 +167,24 @@ func (l *locality) close() {
 	l.running.Wait()
 }
 
-// seat is the leadership of one group.
+// leadershipTracker holds the traffic statistics and transfer state of one Raft group.
 type seat struct {
 	id      object.GroupID
 	group   leadership
 	locks   *locks.Table
 	origins origins
-	moving  atomic.Bool // a hand-over is under way
+	moving  atomic.Bool // true while a leadership transfer is running
 
-	// What follows belongs to the goroutine that calls tick.
-	term   uint64    // that this node leads; 0 for none
-	since  time.Time // when that was first seen
-	looked time.Time // the last time, in the term
-	window window    // of the term
-	last   uint64    // index of the log, when looked at last
+	// Only the goroutine that calls tick uses the fields below.
+	term   uint64    // Raft term in which this node leads; 0 if it does not lead
+	since  time.Time // time of the first tick in this term
+	looked time.Time // time of the latest tick in this term
+	window window    // recent traffic in this term
+	last   uint64    // last log index at the previous tick
 	rest   cooldown
 }
 
-// observe takes in what has come since the last time; false where this node does not
-// lead.
+// observe adds the traffic since the previous tick to the window. It returns false if this node does not lead.
 func (s *seat) observe(now time.Time) bool {
 	role := s.group.Role()
 	switch {
@@ -215,25 +211,25 @@ func (s *seat) outlook(self object.NodeID, now time.Time) outlook {
 	return o
 }
 
-// outlook is what a decision rests on.
+// transferInputs holds the inputs of the decision whether to transfer leadership.
 type outlook struct {
 	self   object.NodeID
 	now    time.Time
-	since  time.Time // this node leads
+	since  time.Time // when this node became the leader
 	window window
 	rest   cooldown
 	status replication.Status
-	came   uint64 // entries of the log, in the last second
+	came   uint64 // log entries appended in the last second
 }
 
-// pull is what speaks for a node: its part of the commands in a window.
+// transferCandidate is a possible new leader, with its share and rate of the commands in a window.
 type pull struct {
 	node      object.NodeID
 	share     float64
 	perSecond float64
 }
 
-// decide tells whether the group is to be handed over, and to whom.
+// chooseTransfer reports whether leadership should be transferred, and to which node.
 func decide(o outlook) (pull, bool) {
 	if o.now.Sub(o.since) < localityLed || !o.rest.over(o.now) || o.window.took() < localityWindow {
 		return pull{}, false
@@ -243,7 +239,7 @@ func decide(o outlook) (pull, bool) {
 	return p, wants && o.ready(p.node)
 }
 
-// ready reports whether a node could lead at once.
+// ready reports whether node is a responsive, up-to-date voter that could take over immediately.
 func (o *outlook) ready(node object.NodeID) bool {
 	behind := max(uint64(localityBehind*float64(o.came)), localityFew)
 	for _, r := range o.status.Replicas {
@@ -254,10 +250,10 @@ func (o *outlook) ready(node object.NodeID) bool {
 	return false
 }
 
-// cooldown spaces the hand-overs of one group by this node.
+// transferCooldown rate-limits this node's leadership transfers of one Raft group.
 type cooldown struct {
-	last  time.Time     // when the last one began; zero for none
-	pause time.Duration // after that
+	last  time.Time     // start of the last transfer; zero if there was none
+	pause time.Duration // minimum time from last to the next transfer
 }
 
 func (c *cooldown) begin(now time.Time) {
@@ -273,18 +269,18 @@ func (c *cooldown) over(now time.Time) bool {
 	return c.last.IsZero() || now.Sub(c.last) >= c.pause
 }
 
-// second is what came between two ticks.
+// trafficSample holds the per-node command counts between two ticks.
 type second struct {
 	took   time.Duration
 	counts []count
 }
 
 type count struct {
-	node object.NodeID // "" for the nodes that are not told apart
+	node object.NodeID // "" stands for all nodes beyond maxOrigins
 	n    uint64
 }
 
-// window holds the last seconds, oldest first, no more than cover localityWindow.
+// trafficWindow holds the latest samples, oldest first. It keeps just enough to cover localityWindow.
 type window []second
 
 func (w window) with(s second) window {
@@ -302,8 +298,8 @@ func (w window) took() (sum time.Duration) {
 	return sum
 }
 
-// strongest returns the node that most commands came from. It has no name where that
-// cannot be told.
+// busiestNode returns the node that sent the most commands. The node ID is empty if there was no traffic or the
+// node is not counted separately.
 func (w window) strongest() (p pull) {
 	var most, all uint64
 	sums := make(map[object.NodeID]uint64)
@@ -323,8 +319,8 @@ func (w window) strongest() (p pull) {
 	return p
 }
 
-// steady reports whether at least half of the commands came from a node in each second
-// that had any: what the sum shows is not one burst.
+// steady reports whether node sent at least half of the commands in every sample. This rules out a total that is
+// due to a single burst.
 func (w window) steady(node object.NodeID) bool {
 	for _, s := range w {
 		var n, all uint64
@@ -340,11 +336,11 @@ func (w window) steady(node object.NodeID) bool {
 	return true
 }
 
-// origins counts the commands and leader reads of one group by the node that they came
-// from. The zero value is ready.
+// originCounters counts a Raft group's commands and leader reads by originating node. The zero value is ready to
+// use.
 type origins struct {
-	list   atomic.Pointer[[]*origin] // of at most originsMost; replaced under mu
-	others atomic.Uint64             // from nodes that found no place
+	list   atomic.Pointer[[]*origin] // at most maxOrigins elements; copied on write under mu
+	others atomic.Uint64             // total for the nodes that did not fit in list
 	mu     sync.Mutex
 }
 
@@ -353,8 +349,8 @@ type origin struct {
 	count atomic.Uint64
 }
 
-// note counts one. It is called for every command, so it takes no lock but for the
-// first of a node.
+// record counts one request from a node. It runs for every command, so it takes a lock only for a node's first
+// request.
 func (o *origins) note(from object.NodeID) {
 	if list := o.list.Load(); list != nil {
 		for _, n := range *list {
@@ -371,7 +367,7 @@ func (o *origins) note(from object.NodeID) {
 	o.meet(from)
 }
 
-// meet counts one from a node that may be new.
+// recordSlow counts one request from a node that may not be in the list yet.
 func (o *origins) meet(from object.NodeID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -395,7 +391,7 @@ func (o *origins) meet(from object.NodeID) {
 	o.list.Store(&list)
 }
 
-// take returns what was counted since the last time.
+// take returns the counts and resets them to zero.
 func (o *origins) take() []count {
 	counts := []count{{n: o.others.Swap(0)}}
 	if list := o.list.Load(); list != nil {
@@ -406,7 +402,7 @@ func (o *origins) take() []count {
 	return counts
 }
 
-// forget drops all counts, and the nodes.
+// reset discards all counts and the list of nodes.
 func (o *origins) forget() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

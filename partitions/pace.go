@@ -8,34 +8,38 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// A large transaction is staged, and carried out, in steps, and so is an index built. Each partition sends its next one as soon as the last is applied, so
-// that every entry of a log would be full of them, and whoever else writes would wait for two or three of those. Therefore the
-// leader spaces them out while others write: one step at a time, and a pause behind it where others have come meanwhile.
+// Large transactions are staged and applied in steps, and indexes are built in steps. Each partition sends its next
+// step as soon as the previous one is applied. Without pacing, steps would fill every log entry, and other writers
+// would wait for two or three such entries. While other clients are writing, the leader therefore admits one step
+// at a time. It adds a pause if other commands have arrived since the previous step.
 const (
-	// stepCost is the least that a command costs which counts as a step.
+	// minStepCost is the minimum cost for a command to count as a step.
 	stepCost = 500 * time.Microsecond
-	// stepSpacing is the time from one step to the next, as a multiple of what a step takes, while others keep coming. That of
-	// an index is longer: its entries are compacted again and again, which takes as long as the steps, and nobody waits for it but who has made it.
+	// stepSpacing is the interval between steps while other commands keep arriving, as a multiple of a step's
+	// duration. indexSpacing is larger for two reasons. Compacting the index entries takes as long as the steps
+	// themselves, and only the session that created the index waits for the build.
 	stepSpacing  = 2
 	indexSpacing = 3
-	// sharedTime is for how long after another's command steps come one at a time.
+	// pacingWindow is how long steps are paced after another client's command.
 	sharedTime = time.Second
-	// longestStep bounds what counts of a step's time, which may have waited for something else, and longestPause what a step
-	// waits, however many large transactions there are: well below orderedTime.
+	// maxStepDuration caps the measured duration of a step, which may include unrelated waits. maxStepDelay caps
+	// the delay of a step, however many large transactions are running. It must stay well below lockHolderTimeout.
 	longestStep  = 25 * time.Millisecond
 	longestPause = 250 * time.Millisecond
 )
 
-// pace spaces out the steps of large transactions in the log of one group. Nobody waits for anything but a time.
+// stepPacer spaces out the steps of large transactions in one Raft group's log. Steps only wait for a timer, never
+// for each other.
 type pace struct {
-	mu     sync.Mutex    // guards what follows
-	others uint64        // commands of others before the last step
-	shared time.Time     // until when the log counts as used by others
-	next   time.Time     // when the next step may begin
-	step   time.Duration // what a step takes, smoothed
+	mu     sync.Mutex    // guards the fields below
+	others uint64        // number of small commands admitted before the previous step
+	shared time.Time     // steps are paced until this time
+	next   time.Time     // earliest start of the next step
+	step   time.Duration // moving average of a step's duration
 }
 
-// reserve returns how long a step has to wait. others counts the commands of others so far, and times is the spacing where some have come.
+// reserve schedules a step and returns how long it must wait. others is the total number of small commands so far.
+// If that number has grown, the interval to the next step is multiplied by times.
 func (p *pace) reserve(now time.Time, others uint64, times time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -51,14 +55,15 @@ func (p *pace) reserve(now time.Time, others uint64, times time.Duration) time.D
 	return wait
 }
 
-// took notes how long a step has taken.
+// recordDuration adds a step's duration to the moving average.
 func (p *pace) took(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.step += (min(d, longestStep) - p.step) / 4
 }
 
-// isStep reports whether a command of that cost stages, or carries out, a part of a large transaction, or builds one of an index.
+// isStep reports whether a command of the given cost stages or applies part of a large transaction, or builds part
+// of an index.
 func isStep(body command.Body, cost time.Duration) bool {
 	switch b := body.(type) {
 	case *command.Prepare:
@@ -71,7 +76,7 @@ func isStep(body command.Body, cost time.Duration) bool {
 	return false
 }
 
-// isSmall reports whether a command is all that a client's statement or transaction has for a partition.
+// isSmall reports whether body is the only command that its statement or transaction sends to the partition.
 func isSmall(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Write:

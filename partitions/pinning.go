@@ -13,25 +13,26 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// pinMost bounds how long the pins of a round are waited for: those that are there
-// hold others up.
+// pinTimeout limits how long a round waits for all pins. Partitions that are already pinned delay their writers
+// during that time.
 const pinMost = 500 * time.Millisecond
 
-// pinning is one round of a snapshot: all partitions are held and pinned, then all are
-// released. At the moment between, all are what was pinned.
+// pinRound is one attempt to take a snapshot. First every partition withholds new writes and pins its state. Then
+// all partitions resume. Between the two phases there is an instant at which every partition's visible state equals
+// its pinned state.
 type pinning struct {
 	c      *Client
 	wanted []object.PartitionID
 	held   bool
-	node   map[object.PartitionID]object.NodeID // whom is asked
+	node   map[object.PartitionID]object.NodeID // node that is asked to pin each partition
 	groups map[object.NodeID][]object.PartitionID
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	pins   map[object.PartitionID]command.Pin
 	failed map[object.PartitionID]error
 }
 
-// released is a pinned state after its hold.
+// pinnedState describes a partition's pinned state after the partition has resumed writes.
 type released struct {
 	partition object.PartitionID
 	*command.Pinned
@@ -54,7 +55,7 @@ func (c *Client) newPinning(wanted []object.PartitionID, routes map[object.Parti
 	return g
 }
 
-// pin pins all partitions, and returns why some could not be.
+// pin pins all partitions. It returns the errors of those that could not be pinned.
 func (g *pinning) pin(ctx context.Context) map[object.PartitionID]error {
 	ctx, cancel := context.WithTimeout(ctx, pinMost)
 	defer cancel()
@@ -65,7 +66,7 @@ func (g *pinning) pin(ctx context.Context) map[object.PartitionID]error {
 		for i, p := range list {
 			switch {
 			case err != nil && ctx.Err() != nil:
-				g.failed[p] = cluster.ErrUnreachable // slow: another round is worth it
+				g.failed[p] = cluster.ErrUnreachable // timed out; treat as retryable
 			case err != nil:
 				g.failed[p] = err
 			case answers[i].leads:
@@ -79,8 +80,8 @@ func (g *pinning) pin(ctx context.Context) map[object.PartitionID]error {
 	return g.failed
 }
 
-// release releases all that were pinned. Where the round has failed they are let go;
-// else it reports whether all were held throughout.
+// release lets all pinned partitions resume writes. If whole is false, the round has failed and the pins are
+// dropped. Otherwise valid reports whether every partition withheld writes for the whole round.
 func (g *pinning) release(ctx context.Context, whole bool) (list []*released, valid bool) {
 	if !whole {
 		for node, parts := range g.groups {
@@ -116,7 +117,7 @@ func (g *pinning) release(ctx context.Context, whole bool) (list []*released, va
 	return list, valid
 }
 
-// everywhere calls f for each node side by side, and waits.
+// forEachNode calls f concurrently for each node and waits for all calls.
 func (g *pinning) everywhere(f func(object.NodeID, []object.PartitionID)) {
 	var all sync.WaitGroup
 	for node, list := range g.groups {
@@ -129,19 +130,19 @@ func (g *pinning) everywhere(f func(object.NodeID, []object.PartitionID)) {
 	all.Wait()
 }
 
-// pinAnswer is what a node says of one partition.
+// pinResponse is a node's response to a request to pin one partition.
 type pinAnswer struct {
 	leads  bool
 	pin    command.Pin
-	leader object.NodeID // where it does not lead
+	leader object.NodeID // leader hint; set only if leads is false
 }
 
-// pinLocally pins partitions of this node, group by group side by side.
+// pinLocally pins partitions on this node. Different Raft groups are pinned concurrently.
 func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, held bool) ([]pinAnswer, error) {
 	answers := make([]pinAnswer, len(list))
 	errs := make([]error, len(list))
 	var groups [][]*replica
-	at := make(map[*replica]int, len(list)) // in list
+	at := make(map[*replica]int, len(list)) // index in list
 	for i, p := range list {
 		r, err := s.replica(p)
 		if errs[i] = err; err != nil {
@@ -192,8 +193,8 @@ func (s *Service) pinLocally(ctx context.Context, list []object.PartitionID, hel
 	return answers, failure
 }
 
-// releaseLocally releases pinned states, and then describes them; nil where one was
-// not held throughout.
+// releaseLocally lets pinned partitions resume writes, and then describes their pinned states. An element is nil if
+// its partition did not withhold writes for the whole round.
 func (s *Service) releaseLocally(ctx context.Context, parts []object.PartitionID, pins []command.Pin) []*command.Pinned {
 	out := make([]*command.Pinned, len(pins))
 	valid := make([]bool, len(pins))
@@ -212,7 +213,7 @@ func partitionRequest(p object.PartitionID) []byte {
 	return binary.AppendUvarint(make([]byte, 0, 256), uint64(p))
 }
 
-// notLeader reports whether an error says that another node leads, and which.
+// notLeader reports whether err is a cluster.NotLeader, and returns its leader hint.
 func notLeader(err error) (leader object.NodeID, not bool) {
 	var n *cluster.NotLeader
 	if errors.As(err, &n) {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// pinAt has a node pin partitions. The answers are in their order.
+// pinAt asks a node to pin partitions. The responses are in the order of list.
 func (c *Client) pinAt(ctx context.Context, node object.NodeID, list []object.PartitionID, held bool) ([]pinAnswer, error) {
 	if node == c.node && c.service != nil {
 		return c.service.pinLocally(ctx, list, held)
@@ -59,8 +59,8 @@ func (s *Service) handlePin(ctx context.Context, _ object.NodeID, req []byte) ([
 	return out, nil
 }
 
-// releaseAt has a node release pinned states, and describe them; nil where one was not
-// held throughout.
+// releaseAt asks a node to resume writes on pinned partitions and to describe their pinned states. An element is
+// nil if its partition did not withhold writes for the whole round.
 func (c *Client) releaseAt(ctx context.Context, node object.NodeID, parts []object.PartitionID, pins []command.Pin) ([]*command.Pinned, error) {
 	if node == c.node && c.service != nil {
 		return c.service.releaseLocally(ctx, parts, pins), nil
@@ -105,8 +105,8 @@ func (s *Service) handleRelease(ctx context.Context, _ object.NodeID, req []byte
 	return out, nil
 }
 
-// unpin has a node let pinned states go. It does not wait; what cannot be sent is left to
-// their idle time.
+// unpin asks a node to drop pinned states. It does not block. If the request is not delivered, the pins expire
+// after Config.PinIdle.
 func (c *Client) unpin(node object.NodeID, pins []command.Pin) {
 	if node == c.node && c.service != nil {
 		for _, p := range pins {
@@ -129,7 +129,7 @@ func (s *Service) handleUnpin(_ context.Context, _ object.NodeID, req []byte) ([
 	return nil, in.err()
 }
 
-// arrivedIn asks whether objects of moves have come, in a pinned state.
+// movesArrived reports, for each move, whether its objects are present in a pinned state of the destination.
 func (c *Client) arrivedIn(ctx context.Context, p object.PartitionID, pin command.Pin, moves []object.LocationVersion) ([]bool, error) {
 	if pin.Node == c.node && c.service != nil {
 		return c.service.arrivedIn(p, pin, moves)

@@ -14,33 +14,34 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// pins are the states of partitions that the node has pinned for snapshots.
+// pinRegistry holds the partition states that this node has pinned for snapshots.
 type pins struct {
 	node  object.NodeID
 	limit int
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	open   map[uint64]*pin
-	last   uint64 // the last id given
+	last   uint64 // most recently assigned ID
 	closed bool
 }
 
-// pin is one of them. It is released once, and then read.
+// pinEntry is the pinned state of one partition. Its hold on writes is released once, and then the state can be
+// read.
 type pin struct {
 	partition object.PartitionID
 	pinned    *reads.Pinned
-	used      time.Time         // guarded by pins.mu
-	hold      *replication.Hold // of its group; nil where nothing was held; guarded by pins.mu
+	used      time.Time         // time of last use; guarded by pinRegistry.mu
+	hold      *replication.Hold // withholds the Raft group's new writes; may be nil; guarded by pinRegistry.mu
 }
 
-// errPinLost tells that the state of a snapshot cannot be read any more.
+// errPinLost returns the error for a snapshot whose pinned state can no longer be read.
 func errPinLost() *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "the snapshot of several partitions is gone").
-		WithHint("The statement changed nothing and may be started over.")
+	return pgerror.New(pgerror.SerializationFailure, "multi-partition snapshot is no longer available").
+		WithHint("The statement changed nothing and can be retried.")
 }
 
-// add keeps a pinned state and names it. Ids are greater than those of an earlier
-// start of the node.
+// add registers a pinned state and returns its ID. IDs are based on the clock, so they are not reused after a
+// restart.
 func (s *pins) add(p *pin, now time.Time) (command.Pin, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,7 +50,7 @@ func (s *pins) add(p *pin, now time.Time) (command.Pin, error) {
 	}
 	if len(s.open) >= s.limit {
 		return command.Pin{}, pgerror.New(pgerror.ConfigurationLimitExceeded, "too many snapshots are open on node %s", s.node).
-			WithHint("At most %d states of partitions are kept; each goes when its statement ends.", s.limit)
+			WithHint("At most %d partition states can be pinned. A state is released when its statement ends.", s.limit)
 	}
 	s.last = max(s.last+1, uint64(now.UnixNano()))
 	p.used = now
@@ -57,7 +58,7 @@ func (s *pins) add(p *pin, now time.Time) (command.Pin, error) {
 	return command.Pin{Node: s.node, ID: s.last}, nil
 }
 
-// get returns a pinned state. Its owner may close it meanwhile; then its methods fail.
+// get returns a pinned state. Its owner may close it concurrently, in which case its methods fail.
 func (s *pins) get(id command.Pin, p object.PartitionID, now time.Time) (*pin, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +70,7 @@ func (s *pins) get(id command.Pin, p object.PartitionID, now time.Time) (*pin, e
 	return found, nil
 }
 
-// end lets a pinned state go.
+// end drops a pinned state.
 func (s *pins) end(id command.Pin) {
 	if id.Node == s.node {
 		s.endWhere(func(have uint64, _ *pin) bool { return have == id.ID }, id.ID)
@@ -80,7 +81,7 @@ func (s *pins) endIdle(since time.Time) {
 	s.endWhere(func(_ uint64, p *pin) bool { return p.used.Before(since) })
 }
 
-// endAll lets all go and refuses new ones.
+// endAll drops all pinned states and rejects new ones.
 func (s *pins) endAll() {
 	s.mu.Lock()
 	s.closed = true
@@ -88,7 +89,7 @@ func (s *pins) endAll() {
 	s.endWhere(func(uint64, *pin) bool { return true })
 }
 
-// endWhere looks at all, or at those that are named.
+// endWhere drops the pinned states for which the predicate returns true. If IDs are given, it considers only those.
 func (s *pins) endWhere(which func(uint64, *pin) bool, named ...uint64) {
 	var ended []*pin
 	s.mu.Lock()
@@ -127,8 +128,9 @@ func (s *pins) count() int {
 	return len(s.open)
 }
 
-// pinTogether pins partitions of one group, which this node leads. held says that nothing newer of them is shown until
-// one is released; otherwise the states are simply no older than the call.
+// pinRaftGroup pins partitions of one Raft group that this node leads. If held is set, the Raft group withholds
+// newer writes until one of the pins is released. Otherwise the pinned states are only guaranteed to be no older
+// than the call.
 func (s *Service) pinTogether(ctx context.Context, replicas []*replica, held bool) ([]command.Pin, error) {
 	group, pinned := replicas[0].group, make([]*reads.Pinned, 0, len(replicas))
 	if !group.IsLeader() {
@@ -178,8 +180,8 @@ func (s *Service) pinTogether(ctx context.Context, replicas []*replica, held boo
 	return pins, nil
 }
 
-// release ends the hold of a pinned state. It reports whether it was held all the time,
-// and this node the leader; otherwise the state is let go.
+// release ends a pin's hold on writes. It reports whether the hold lasted until now and this node remained the
+// leader. If not, it drops the pinned state.
 func (s *Service) release(ctx context.Context, p object.PartitionID, id command.Pin) bool {
 	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -196,7 +198,7 @@ func (s *Service) release(ctx context.Context, p object.PartitionID, id command.
 	return true
 }
 
-// describe tells what a pinned state knows of transactions and moves.
+// describe returns the pending transactions and outgoing moves in a pinned state.
 func (s *Service) describe(p object.PartitionID, id command.Pin) (*command.Pinned, error) {
 	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -213,7 +215,7 @@ func (s *Service) describe(p object.PartitionID, id command.Pin) (*command.Pinne
 	return pinned, nil
 }
 
-// arrivedIn tells of moves whether their objects have come, in a pinned state.
+// movesArrived reports, for each move, whether its objects are present in a pinned state.
 func (s *Service) arrivedIn(p object.PartitionID, id command.Pin, moves []object.LocationVersion) ([]bool, error) {
 	one, err := s.pins.get(id, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -230,7 +232,7 @@ func unpinned(err error) error {
 	return err
 }
 
-// readPinned begins a read of a pinned state.
+// readPinned starts a read of the pinned state that q.View.Pin identifies.
 func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *command.Read) (*command.Chunk, error) {
 	one, err := s.pins.get(q.View.Pin, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -239,7 +241,7 @@ func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *comma
 	return s.readState(ctx, p, one.pinned, q)
 }
 
-// readState begins a read of a state that its owner may let go meanwhile.
+// readState starts a read of a pinned state. The state's owner may close it concurrently.
 func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *reads.Pinned, q *command.Read) (*command.Chunk, error) {
 	query, err := pinned.Begin(q)
 	if err != nil {
@@ -253,7 +255,7 @@ func (s *Service) readState(ctx context.Context, p object.PartitionID, pinned *r
 	return s.keep(ctx, p, chunk, query)
 }
 
-// evaluatePinned is evaluate in a pinned state.
+// evaluatePinned is like evaluate, but uses the pinned state that e.View.Pin identifies.
 func (s *Service) evaluatePinned(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	one, err := s.pins.get(e.View.Pin, p, s.cfg.Clock.Now())
 	if err != nil {
@@ -274,12 +276,12 @@ func (s *Service) evaluateState(ctx context.Context, p object.PartitionID, pinne
 	return out, s.broken(ctx, p, err, errPinLost)
 }
 
-// broken makes a failure of this node's storage the loss of what was read from it: where
-// the statement is started over, another node may answer.
+// wrapStorageError reports a local storage failure as the retryable loss of a cursor or snapshot. When the
+// statement is retried, another node may be able to serve it.
 func (s *Service) broken(ctx context.Context, p object.PartitionID, err error, loss func() *pgerror.Error) error {
 	if err == nil || ctx.Err() != nil || pgerror.As(err) != nil {
 		return err
 	}
-	s.cfg.Logger.Error("storage failed under a read", "partition", p, "error", err)
+	s.cfg.Logger.Error("storage failed during a read", "partition", p, "error", err)
 	return errors.Join(loss(), err)
 }

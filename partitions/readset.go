@@ -10,42 +10,43 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// maxChanged bounds the ids that a read set remembers.
+// maxChangedIDs limits the changed IDs that a read set tracks individually.
 const maxChanged = 1 << 16
 
-// noAge is the age of a command that comes after all latches.
+// noAge is the age of a command that holds no latch and therefore waits for all latches.
 const noAge = ^uint64(0)
 
-// readSet is what something that is computed beside the log rests on: objects and key ranges of one
-// partition. From read to close it is told what is let into the log that changes some of it.
+// readSet holds the objects and key ranges of one partition that an evaluation on the leader depends on. Until it
+// is closed, it records every admitted command that writes to them.
 //
-//	s := a.read(partition, objects, spans)
+//	s := a.newReadSet(partition, objects, spans)
 //	defer s.close()
 //	for {
-//		changed, whole, err := s.takeChanges(ctx) // the first time: all
-//		// compute anew what rests on these, in the newest state
-//		// and let the result in, if s.changed is empty still
+//		changed, whole, err := s.takeChanges(ctx)
+//		// Evaluate the changed objects (all of them the first time) in the latest state.
+//		// Propose the result if s.changed is still empty.
 //	}
 //
-// A latched one ends that: who would change it is let in afterwards.
+// To guarantee progress, the read set can be latched. Conflicting writers then wait until the latch is released.
 type readSet struct {
 	a         *admission
 	partition object.PartitionID
-	objects   []object.ID // ascending
+	objects   []object.ID // sorted
 	spans     command.SpanSet
 
-	// Guarded by a.mu:
-	changed []object.ID         // by commands that were let in since the last takeChanges
-	whole   bool                // changed does not tell all
-	open    map[uint64]struct{} // these commands, but for those that have an outcome
-	awaited map[uint64]struct{} // those that takeChanges waits for
-	ended   chan struct{}       // closed when there are none
-	age     uint64              // of its latch
-	latched chan struct{}       // closed when the latch is given up; nil: there is none
-	forMove bool                // the latch is for a Depart; see holdWriters
+	// The fields below are guarded by a.mu.
+	changed []object.ID         // objects written by commands admitted since the last takeChanges
+	whole   bool                // changed is incomplete, so any object may have changed
+	open    map[uint64]struct{} // sequence numbers of the conflicting commands that are still in flight
+	awaited map[uint64]struct{} // sequence numbers of the commands that takeChanges is waiting for
+	ended   chan struct{}       // closed when awaited becomes empty
+	age     uint64              // order in which the latch was taken; lower is older
+	latched chan struct{}       // closed when the latch is released; nil if not latched
+	forMove bool                // the latch protects a move; see blockWriters
 }
 
-// read makes a read set. What changes it and has no outcome yet counts as let in since.
+// newReadSet creates and registers a read set. Conflicting commands that are already in flight are recorded as
+// changes.
 func (a *admission) read(p object.PartitionID, objects []object.ID, spans command.SpanSet) *readSet {
 	s := &readSet{a: a, partition: p, objects: slices.Clone(objects), spans: spans, open: make(map[uint64]struct{})}
 	slices.Sort(s.objects)
@@ -65,7 +66,7 @@ func (a *admission) read(p object.PartitionID, objects []object.ID, spans comman
 	return s
 }
 
-// close ends it, with its latch.
+// close unregisters the read set and releases its latch.
 func (s *readSet) close() {
 	s.a.mu.Lock()
 	defer s.a.mu.Unlock()
@@ -73,14 +74,13 @@ func (s *readSet) close() {
 	s.giveUpLatch()
 }
 
-// unlatch ends the latch.
 func (s *readSet) unlatch() {
 	s.a.mu.Lock()
 	defer s.a.mu.Unlock()
 	s.giveUpLatch()
 }
 
-// note takes what a command writes. a.mu is held.
+// recordWrite records a command's writes if they conflict with the read set. The caller holds a.mu.
 func (s *readSet) note(number uint64, p object.PartitionID, w *writes) {
 	if p != s.partition || !s.meets(w) {
 		return
@@ -113,7 +113,7 @@ func (s *readSet) crosses(span command.Span) bool {
 	return at < len(s.objects) && s.objects[at] < span.End || s.spans.Overlaps(span)
 }
 
-// end notes that a command has an outcome. a.mu is held.
+// commandFinished records that a command has an outcome. The caller holds a.mu.
 func (s *readSet) end(number uint64) {
 	delete(s.open, number)
 	if s.awaited != nil {
@@ -125,8 +125,8 @@ func (s *readSet) end(number uint64) {
 	}
 }
 
-// takeChanges returns what was changed since it was called last, when all of that can be read.
-// whole says that it may be anything in the set.
+// takeChanges returns the objects that changed since the previous call, after waiting until those changes are
+// visible. If whole is true, any object in the set may have changed.
 func (s *readSet) takeChanges(ctx context.Context) (changed []object.ID, whole bool, err error) {
 	s.a.mu.Lock()
 	changed, whole = s.changed, s.whole
@@ -148,7 +148,7 @@ func (s *readSet) takeChanges(ctx context.Context) (changed []object.ID, whole b
 	return slices.Compact(changed), whole, nil
 }
 
-// latch keeps commands that would change the set out of the log, from now until close.
+// latch blocks commands that would write to the read set, until unlatch or close is called.
 func (s *readSet) latch() {
 	s.a.mu.Lock()
 	defer s.a.mu.Unlock()
@@ -158,7 +158,7 @@ func (s *readSet) latch() {
 	}
 }
 
-// giveUpLatch is unlatch with a.mu held.
+// unlatchLocked is like unlatch, but the caller holds a.mu.
 func (s *readSet) giveUpLatch() {
 	if s.latched != nil {
 		close(s.latched)
@@ -166,13 +166,13 @@ func (s *readSet) giveUpLatch() {
 	}
 }
 
-// pass waits until no latch that is older than age keeps one of the commands out. mu is held,
-// and given up meanwhile. A transaction of several groups waits for a moment only: who has latched
-// may be waiting for somebody who waits for what it has locked elsewhere.
+// awaitLatches waits until no latch older than age blocks any of the commands. The caller holds a.mu, which is
+// released while waiting. A transaction that spans Raft groups waits only briefly, to avoid a deadlock: the latch
+// holder may be waiting, indirectly, for a lock that the transaction holds elsewhere.
 func (a *admission) pass(ctx context.Context, age uint64, commands []jointCommand) error {
 	if s := a.heldFor(commands); s != nil {
 		age = s.age
-		defer s.giveUpLatch() // the caller puts the Depart into the queue before it gives up mu
+		defer s.giveUpLatch() // safe because the caller enqueues the move before it releases a.mu
 	}
 	var late <-chan time.Time
 	for {
@@ -200,7 +200,7 @@ func (a *admission) pass(ctx context.Context, age uint64, commands []jointComman
 	}
 }
 
-// latchedFor returns the latch that keeps one of the commands out; nil: there is none.
+// blockingLatch returns a latch older than age that blocks one of the commands, or nil if there is none.
 func (a *admission) latchedFor(age uint64, commands []jointCommand) chan struct{} {
 	for _, s := range a.reads {
 		if s.latched == nil || s.age >= age {
@@ -218,8 +218,8 @@ func (a *admission) latchedFor(age uint64, commands []jointCommand) chan struct{
 	return nil
 }
 
-// passes reports whether no latch keeps a command out: who has latched may be waiting for what
-// the command's transaction has locked.
+// bypassesLatches reports whether a command ignores latches. This applies if its transaction already holds locks in
+// the partition, because the latch holder may be waiting for them.
 func passes(body command.Body) bool {
 	b, ok := body.(*command.Prepare)
 	return ok && b.Continues

@@ -13,36 +13,37 @@ import (
 )
 
 const (
-	// recoveriesAtOnce bounds the transactions that a node recovers side by side.
+	// maxConcurrentRecoveries limits the transactions that a node recovers concurrently.
 	recoveriesAtOnce = 64
-	// recoverAgainMost is the longest time between two recoveries of one transaction.
+	// maxRecoveryInterval caps the backoff between attempts to recover one transaction.
 	recoverAgainMost = time.Minute
-	// knowsTimeout bounds the question whether a node has a transaction still.
+	// coordinatorStatusTimeout limits the RPC that asks a node whether a transaction is still active.
 	knowsTimeout = time.Second
-	// forgottenBy is after what time a coordinator that cannot be asked has given up:
-	// it asks participants for resolveMost at the most.
+	// forgetCommittedAfter is how long a committed transaction is remembered if its coordinator is unreachable. By
+	// then the coordinator has stopped asking about it, because it asks for at most resolveTimeout.
 	forgottenBy = 3 * resolveMost
 )
 
-// sighting is what a leader has seen of a transaction, on its own clock.
+// txnObservation is a leader's record of a pending transaction, used to schedule recovery. Its times come from the
+// leader's clock.
 type sighting struct {
-	since   time.Time // it is known in this state
+	since   time.Time // when the transaction was first seen in this state
 	state   command.TransactionState
-	next    time.Time     // look after it then
-	pause   time.Duration // and after that
-	silent  time.Time     // since when its node has not answered; zero: it has
-	current bool          // it is there still
+	next    time.Time     // time of the next check
+	pause   time.Duration // interval between checks
+	silent  time.Time     // when the coordinator's node stopped responding; zero if it responds
+	current bool          // seen in the current scan
 }
 
-// suspect is a transaction that a leader has to look after.
+// overdueTxn is a transaction that has been pending for so long that the leader must check on it.
 type suspect struct {
 	r    *replica
 	s    *sighting
 	info state.TransactionInfo
 }
 
-// recoverLoop looks after transactions that partitions which this node leads have had
-// for long. It runs until Close.
+// recoverLoop periodically checks for overdue transactions in the partitions that this node leads, and recovers
+// them. It runs until Close.
 func (c *Client) recoverLoop() {
 	every := c.service.cfg.lookEvery()
 	ticker := time.NewTicker(every)
@@ -66,13 +67,13 @@ func (c *Client) recoverLoop() {
 	}
 }
 
-// lookEvery is how often it is looked for transactions that are to be looked after, and how often
-// the nodes of sessions that have locks are asked: who is silent for RecoverAfter, which is longer
-// than an election, has lost what it led and its clients, and is not to keep others waiting.
+// recoveryCheckInterval returns how often a leader scans for overdue transactions and polls the nodes of sessions
+// that hold locks. RecoverAfter is longer than an election. A node that is unreachable for that long has lost its
+// leaderships and its clients, so its locks should not block others.
 func (c *Config) lookEvery() time.Duration { return max(c.RecoverAfter/4, 10*time.Millisecond) }
 
-// suspects notes what the partitions that this node leads know of transactions, and
-// returns those that have to be looked after now.
+// overdueTxns updates the observations of all partitions that this node leads, and returns the transactions that
+// are due for a check.
 func (s *Service) suspects() []suspect {
 	s.mu.RLock()
 	list := make([]*replica, 0, len(s.replicas))
@@ -128,8 +129,8 @@ func (r *replica) suspects(due []suspect, now time.Time) []suspect {
 	return due
 }
 
-// age returns how long this leader has known of a transaction; negative where it does
-// not.
+// age returns how long this leader has seen the transaction in its current state. It is negative if the leader has
+// not seen the transaction.
 func (r *replica) age(id object.TransactionID, now time.Time) time.Duration {
 	r.sightingsMu.Lock()
 	defer r.sightingsMu.Unlock()
@@ -139,8 +140,8 @@ func (r *replica) age(id object.TransactionID, now time.Time) time.Duration {
 	return -1
 }
 
-// askNodes asks the nodes of transactions whether they have them still. silent are those
-// that do not answer.
+// queryCoordinators asks the node of each transaction whether the transaction is still active. silent marks the
+// nodes that did not respond.
 func (c *Client) askNodes(suspects []suspect) (known map[object.TransactionID]byte, silent map[object.NodeID]bool) {
 	lists := make(map[object.NodeID][]object.TransactionID)
 	for i := range suspects {
@@ -188,8 +189,8 @@ func (c *Client) askNode(node object.NodeID, list []object.TransactionID) ([]byt
 	return answers, err
 }
 
-// lookAfter does what has to be done about a transaction. knows is what its node said of
-// it when it was asked; silent says that this does not answer.
+// handleOverdue recovers an overdue transaction or releases its locks, if its node has abandoned it. knows is the
+// node's response to the query sent at asked. silent means that the node did not respond.
 func (c *Client) lookAfter(t *suspect, asked time.Time, knows byte, silent bool, slots chan struct{}) {
 	now := c.service.cfg.Clock.Now()
 	s := t.s
@@ -201,11 +202,11 @@ func (c *Client) lookAfter(t *suspect, asked time.Time, knows byte, silent bool,
 	}
 	since, quiet := s.since, s.silent
 	if knows != knowsNothing && s.state != command.TransactionLocking {
-		s.pause = t.r.cfg.RecoverAfter // it is asked again and again
+		s.pause = t.r.cfg.RecoverAfter // no backoff while the coordinator is active
 	}
 	t.r.sightingsMu.Unlock()
 	if knows != knowsNothing {
-		return // whoever has it decides it, or gives it up
+		return // the coordinator will commit or abort it
 	}
 	switch t.info.State {
 	case command.TransactionLocking:
@@ -214,19 +215,19 @@ func (c *Client) lookAfter(t *suspect, asked time.Time, knows byte, silent bool,
 		}
 		if t.r.abandon(t.info.ID) {
 			c.counters.sessionsEnded.Add(1)
-			c.cfg.Logger.Info("locks of a session that is gone are given up", "partition", t.r.id, "transaction", t.info.ID)
+			c.cfg.Logger.Info("released locks of an orphaned session", "partition", t.r.id, "transaction", t.info.ID)
 		}
 	case command.TransactionPreparing, command.TransactionPrepared:
 		c.recover(t, attempt.Recover(t.info.Participants), !silent, slots)
-	case command.TransactionAborted: // it has still some locks
+	case command.TransactionAborted: // it still holds some locks
 		c.concluder(t.r.id).add(concluding{id: t.info.ID})
 	case command.TransactionCommitted:
 		c.recover(t, attempt.Finish(t.info.Participants), !silent || now.Sub(since) > forgottenBy, slots)
 	}
 }
 
-// recover decides a transaction in place of its coordinator. forget says that this
-// does not need to ask about it any more.
+// recover decides a transaction in place of its coordinator. forget means that the coordinator will not ask about
+// the transaction again, so the participants may forget it.
 func (c *Client) recover(t *suspect, a *attempt.Attempt, forget bool, slots chan struct{}) {
 	if len(t.info.Participants) == 0 {
 		return
@@ -234,7 +235,7 @@ func (c *Client) recover(t *suspect, a *attempt.Attempt, forget bool, slots chan
 	select {
 	case slots <- struct{}{}:
 	default:
-		return // the next time
+		return // retry at the next check
 	}
 	x := &transaction{
 		c: c, id: t.info.ID, participants: t.info.Participants, ctx: c.closingContext,
@@ -256,7 +257,7 @@ func (c *Client) recover(t *suspect, a *attempt.Attempt, forget bool, slots chan
 			return
 		}
 		c.counters.recovered.Add(1)
-		c.cfg.Logger.Info("a transaction was recovered", "partition", t.r.id, "transaction", x.id, "outcome", decision.String())
+		c.cfg.Logger.Info("recovered transaction", "partition", t.r.id, "transaction", x.id, "outcome", decision.String())
 	}) {
 		<-slots
 	}

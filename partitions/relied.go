@@ -9,26 +9,27 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// groupLocks is the lock table of a Raft group. It sees to it that the locks which a prepared transaction relies on stand until
-// that is decided: whoever got one earlier might not yet see what the transaction writes in other partitions.
+// raftGroupLocks is the row lock table of a Raft group. It ensures that the locks which a prepared transaction
+// depends on stay held until the transaction is decided. A transaction that got one of them earlier might not yet
+// see the prepared transaction's writes in other partitions.
 type groupLocks struct {
 	locks.Table
 
 	mu       sync.Mutex
-	replicas []*replica // of the group; guarded by mu
+	replicas []*replica // the Raft group's replicas on this node; guarded by mu
 }
 
-// add takes a replica in, before it is served.
+// add registers a replica. It must be called before the replica serves requests.
 func (g *groupLocks) add(r *replica) {
 	g.mu.Lock()
 	g.replicas = append(g.replicas, r)
 	g.mu.Unlock()
-	if table, err := r.rowLocks(); err == nil { // the term may have begun without it
+	if table, err := r.rowLocks(); err == nil { // the term may have started before r was added
 		table.Inherit(r.relied())
 	}
 }
 
-// relied asks for the locks that the group's prepared transactions rely on.
+// preparedLocks returns requests for all locks that the Raft group's prepared transactions depend on.
 func (g *groupLocks) relied() (requests []*locks.Request) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -47,7 +48,8 @@ func (r *replica) relied() (requests []*locks.Request) {
 	return requests
 }
 
-// relying returns a command with the locks that it relies on, where these have to outlast the leader; nil for any other.
+// withDependentLocks returns a copy of body that lists the row locks that it depends on, so that they survive a
+// leader change. It returns nil unless body is the final Prepare of a lock-dependent two-phase commit.
 func (r *replica) relying(body command.Body) command.Body {
 	b, ok := body.(*command.Prepare)
 	if !ok || b.Grant == (command.LockGrant{}) || b.More || len(b.Participants) == 1 {
@@ -58,9 +60,10 @@ func (r *replica) relying(body command.Body) command.Body {
 	return &with
 }
 
-// abandon gives up the locks of a transaction whose session seems to be gone; false where it may still be committed.
+// releaseOrphanedLocks releases the locks of a transaction whose session appears to be gone. It keeps them and
+// returns false if the transaction may still commit.
 func (r *replica) abandon(owner object.TransactionID) bool {
-	return r.locks.Abandon(owner, func() bool { // in the order in which a command gets there
+	return r.locks.Abandon(owner, func() bool { // check in-flight commands first, because they become prepared ones
 		return r.admission.relies(owner) || slices.ContainsFunc(r.locks.relied(), func(q *locks.Request) bool { return q.Owner == owner })
 	})
 }

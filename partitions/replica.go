@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// group is what a replica needs of replication.Machine.
+// raftGroupHandle is the subset of replication.Machine that a replica uses.
 type group interface {
 	ID() object.GroupID
 	Enqueue(command []byte, cost time.Duration) (replication.Proposal, error)
@@ -41,35 +41,35 @@ type replica struct {
 	machine *state.Machine
 	arrived signal
 	backlog backlog
-	// Of the group; set once, before the replica is served:
+	// The fields below refer to the replica's Raft group. They are set once, before the replica serves requests.
 	group     group
 	admission *admission
-	origins   *origins // of its commands
+	origins   *origins // counts requests by originating node
 	locks     *groupLocks
-	beside    func(object.PartitionID) bool // says which partitions it has beside this one
+	beside    func(object.PartitionID) bool // reports whether another partition is in this Raft group
 
-	waited *atomic.Int64 // counts what has waited in the queue, of the whole node
+	waited *atomic.Int64 // node-wide count of requests that waited for locks
 
 	inheritMu sync.Mutex
-	inherited uint64 // the last term in which inheritQueue was done; guarded by inheritMu
+	inherited uint64 // last term in which inheritQueue ran; guarded by inheritMu
 
 	sightingsMu sync.Mutex
-	sightings   map[object.TransactionID]*sighting // guarded by sightingsMu; see recover.go
+	sightings   map[object.TransactionID]*sighting // guarded by observationsMu; see recovery.go
 
-	holds    atomic.Bool // writers of a group are held, or were lately; see lagging.go
+	holds    atomic.Bool // writers are or were recently blocked for a move; see move_backpressure.go
 	parked   atomic.Int64
 	answered atomic.Uint64
 	refused  atomic.Uint64
 	rate     rate
 }
 
-// signal wakes all who wait for it. The zero value is ready.
+// broadcastSignal wakes all of its waiters each time it fires. The zero value is ready to use.
 type signal struct {
 	mu sync.Mutex
 	ch chan struct{} // guarded by mu; closed by fire
 }
 
-// wait returns a channel that the next fire closes.
+// wait returns a channel that is closed by the next call to fire.
 func (s *signal) wait() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,14 +88,14 @@ func (s *signal) fire() {
 	}
 }
 
-// enter puts a command into the log; see admission.enter.
+// propose proposes a command to the log. See logAdmission.propose.
 func (r *replica) enter(ctx context.Context, encoded []byte, body command.Body) (entry, error) {
 	return r.admission.enter(ctx, r.group, r.id, encoded, body, r.machine.Cost(body))
 }
 
-// execute has a command executed. encoded is the whole command, body what it
-// does. conclusive says that an earlier attempt may be in the log, so that only an
-// answer that comes from the log can be believed.
+// execute executes a command through the log. encoded is the complete encoded command, and body is its decoded
+// payload. conclusive means that an earlier attempt may already be in the log. In that case the leader must not
+// reject the command by itself, because only an outcome from the log is reliable.
 func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byte, body command.Body, conclusive bool) (any, error) {
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
@@ -151,7 +151,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	e, err := r.admission.enter(ctx, r.group, r.id, encoded, body, cost)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return failed(body, pgerror.New(pgerror.ProgramLimitExceeded,
-			"a command of the statement has %d bytes, more than a log entry can have", len(encoded))), nil
+			"command of %d bytes does not fit in a log entry", len(encoded))), nil
 	}
 	if err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	return outcome, nil
 }
 
-// commits reports whether a command was all of a transaction, and has committed it.
+// commits reports whether body was a complete transaction and outcome shows that it committed.
 func commits(body command.Body, outcome any) bool {
 	b, ok := body.(*command.Prepare)
 	if !ok || len(b.Participants) > 1 || b.More {
@@ -179,8 +179,8 @@ func commits(body command.Body, outcome any) bool {
 	return ok && vote.Yes() && !b.Continues && !slices.ContainsFunc(vote.Results, func(r *command.Result) bool { return len(r.Rest) > 0 })
 }
 
-// ready waits, within bounds, for the objects that a command may mean, and reports
-// whether none of them is on its way any more.
+// awaitMovingObjects waits for a limited time until the objects that a command refers to have finished moving to
+// this partition. It reports whether they all have.
 func (r *replica) ready(ctx context.Context, body command.Body) (bool, error) {
 	if !mayAwait(body) {
 		return true, nil
@@ -188,7 +188,7 @@ func (r *replica) ready(ctx context.Context, body command.Body) (bool, error) {
 	return r.park(ctx, func() (bool, error) { return r.awaiting(body) })
 }
 
-// executed counts a command that was answered.
+// recordExecuted updates the statistics for a command that has an outcome.
 func (r *replica) executed(outcome any, started time.Time) {
 	r.answered.Add(1)
 	if refusal := refusalOf(outcome); refusal != nil {
@@ -199,8 +199,8 @@ func (r *replica) executed(outcome any, started time.Time) {
 	}
 }
 
-// queued waits for the answer to a command that waits for locks. An error says that
-// it waits still, or that another replica knows.
+// awaitQueued waits for the outcome of a command in the lock queue. After an error, the command may still be
+// queued, or its outcome must be fetched from another replica.
 func (r *replica) queued(ctx context.Context, pending *state.Pending) (any, error) {
 	r.waited.Add(1)
 	if r.cfg.Events.Queued != nil {
@@ -214,18 +214,18 @@ func (r *replica) queued(ctx context.Context, pending *state.Pending) (any, erro
 			if outcome := pending.Outcome(); outcome != nil {
 				return outcome, nil
 			}
-			return nil, fmt.Errorf("the replica was replaced while a command waited: %w", cluster.ErrInterrupted)
+			return nil, fmt.Errorf("replica was replaced while a command was waiting: %w", cluster.ErrInterrupted)
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the command waits for a lock: %w: %w", cluster.ErrInterrupted, ctx.Err())
+			return nil, fmt.Errorf("command is still waiting for a lock: %w: %w", cluster.ErrInterrupted, ctx.Err())
 		case role := <-roles:
 			if !role.Leading {
-				return nil, fmt.Errorf("leadership was lost while a command waited: %w", cluster.ErrInterrupted)
+				return nil, fmt.Errorf("leadership was lost while a command was waiting: %w", cluster.ErrInterrupted)
 			}
 		}
 	}
 }
 
-// refused and failed are answers to a command that is not executed.
+// rejectedOutcome wraps a rejection in the outcome type that matches the command.
 func refused(body command.Body, refusal *command.Refusal) any {
 	switch body.(type) {
 	case *command.Depart:
@@ -252,7 +252,7 @@ func (r *replica) note(reason command.Reason) {
 	}
 }
 
-// mayAwait reports whether a command may mean objects that are on their way.
+// mayAwait reports whether a command may refer to objects that are still moving to this partition.
 func mayAwait(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Write:
@@ -281,7 +281,7 @@ func anyVersion(targets []command.Target) bool {
 	return false
 }
 
-// awaiting reports whether a command would be refused as Awaited.
+// awaiting reports whether a command would be rejected with command.Awaited.
 func (r *replica) awaiting(body command.Body) (bool, error) {
 	switch b := body.(type) {
 	case *command.Write:
@@ -312,7 +312,8 @@ func (r *replica) awaitingEffects(effects []command.Effect) (bool, error) {
 	return false, nil
 }
 
-// park waits, within bounds, until awaiting is false. It reports whether it is.
+// park waits until awaiting returns false, and reports whether it did. It gives up after Config.ParkedTime, or
+// immediately if Config.MaxParked requests are already waiting.
 func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (ready bool, err error) {
 	var timeout <-chan time.Time
 	for {
@@ -344,7 +345,7 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 	}
 }
 
-// readLocked is read under locks of a session's transaction.
+// readLocked takes row locks on the read's targets for a session's transaction, and then reads them.
 func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Chunk, *reads.Query, error) {
 	locked, err := r.lockTargets(ctx, q.View.Lock, q.Targets)
 	if err != nil {
@@ -360,9 +361,9 @@ func (r *replica) readLocked(ctx context.Context, q *command.Read) (*command.Chu
 	return chunk, query, err
 }
 
-// read begins a read. following says that it is one of a replica that need not
-// lead; it is replication.ErrBehind then where the leader has to be asked. Where
-// more chunks follow, query is not nil: it is the caller's to keep or close.
+// read starts a read. If following is set, this replica need not be the leader, and replication.ErrBehind means
+// that the caller must ask the leader. If more chunks follow, the returned query is not nil, and the caller must
+// keep or close it.
 func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*command.Chunk, *reads.Query, error) {
 	var started time.Time
 	if r.cfg.Events.Read != nil {
@@ -395,8 +396,7 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 	return chunk, query, nil
 }
 
-// begin pins the state under the lease, or a stale one, and computes the first
-// chunk.
+// begin pins a state and computes the first chunk. The state is the latest one unless q allows stale reads.
 func (r *replica) begin(ctx context.Context, q *command.Read, following bool) (*command.Chunk, *reads.Query, error) {
 	query := r.machine.Begin(q)
 	var err error
@@ -445,10 +445,10 @@ func (r *replica) status(node object.NodeID) Status {
 	return s
 }
 
-// rate tells how fast a counter has grown over the last samples.
+// rateMeter computes the growth rate of a counter from its most recent samples.
 type rate struct {
 	mu      sync.Mutex
-	samples [6]uint64 // a ring of one for each second; guarded by mu
+	samples [6]uint64 // ring buffer with one sample per second; guarded by mu
 	times   [6]time.Time
 	next    int
 }

@@ -10,36 +10,36 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// rounds lets snapshots of the same partitions that are wanted while one is being taken
-// share the next one: however many scans a node has under way, it holds writes back
-// for one of them at a time.
+// snapshotBatcher batches snapshot requests for the same partitions. Requests that arrive while a snapshot is being
+// taken share the next one. However many scans a node runs, only one of them delays writes at a time.
 type rounds struct {
 	mu     sync.Mutex
-	byList map[string]*queue // by the partitions' encoded ids; those that are in use
+	byList map[string]*queue // active queues, keyed by the encoded partition IDs
 }
 
-// queue is the round that is being taken, and the one that gathers behind it.
+// snapshotQueue holds the batch whose snapshot is being taken, and the next batch, which collects new requests.
 type queue struct{ now, next *round }
 
-// round is a snapshot that several share.
+// snapshotBatch is a set of requests that share one snapshot.
 type round struct {
-	done   chan struct{} // closed when what follows is set
-	err    error         // errAbandoned: nobody has taken it
+	done   chan struct{} // closed once err and shared are set
+	err    error         // errAbandoned if the snapshot was never taken
 	shared *sharedParts
-	wanted int // handles; guarded by rounds.mu until done
+	wanted int // number of requests in the batch; guarded by snapshotBatcher.mu until done
 }
 
-// sharedParts are a snapshot's pinned states, and how many handles use them.
+// sharedSnapshot holds the pinned states of a snapshot, and counts the Snapshot handles that use them.
 type sharedParts struct {
 	parts map[object.PartitionID]*pinnedPart
 	users atomic.Int32
 }
 
-// errAbandoned says that whoever was to take a round did not want it any more.
-var errAbandoned = errors.New("the snapshot was given up by the statement that was to take it")
+// errAbandoned means that the request responsible for taking a batch's snapshot was canceled. The other requests in
+// the batch retry.
+var errAbandoned = errors.New("statement that was taking the snapshot was canceled")
 
-// share returns a snapshot that take has made since the call, for this caller alone or
-// for several.
+// share returns a snapshot that was taken after the call began. One caller in each batch runs take, and the others
+// share its result.
 func (r *rounds) share(ctx context.Context, c *Client, list []object.PartitionID, take func() (*sharedParts, error)) (*Snapshot, error) {
 	key := listKey(list)
 	for {
@@ -80,8 +80,8 @@ func (r *rounds) share(ctx context.Context, c *Client, list []object.PartitionID
 	}
 }
 
-// join takes part in the next round that has not begun. leads: the caller has to take it,
-// when before, if not nil, is closed.
+// join adds the caller to the next batch. If leads is true, the caller must take the batch's snapshot, after first
+// waiting for before if that is not nil.
 func (r *rounds) join(key string) (mine *round, before <-chan struct{}, leads bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,7 +103,7 @@ func (r *rounds) join(key string) (mine *round, before <-chan struct{}, leads bo
 	return q.next, before, leads
 }
 
-// begin says that a round is being taken: who comes now takes part in the one after it.
+// begin marks a batch as started. Later requests join the next batch.
 func (r *rounds) begin(key string, mine *round) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,7 +111,7 @@ func (r *rounds) begin(key string, mine *round) {
 	q.now, q.next = mine, nil
 }
 
-// end tells all that take part in a round.
+// end publishes a batch's result and wakes its waiters.
 func (r *rounds) end(key string, mine *round, parts *sharedParts, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,8 +132,8 @@ func (r *rounds) end(key string, mine *round, parts *sharedParts, err error) {
 	close(mine.done)
 }
 
-// leave gives up a place in a round, and reports whether it has become a handle, which is
-// to be closed.
+// leave removes the caller from a batch. It returns true if the snapshot was already taken. The caller then owns a
+// reference and must close it.
 func (r *rounds) leave(mine *round) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,36 +11,34 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Back-off between rounds in which no node would answer.
+// Bounds of the backoff after all replicas have been tried without success.
 const (
 	backoffFirst = 5 * time.Millisecond
 	backoffMost  = 200 * time.Millisecond
-	// followed bounds the leaders that are followed one after another without a
-	// pause.
+	// maxRedirects limits how many leader hints are followed in a row without a backoff.
 	followed = 3
-	// brokenCalls bounds the calls that may fail at a node for a reason that is
-	// not known to pass.
+	// maxUnexpectedErrors limits the attempts that may fail with an error that is not known to be transient.
 	brokenCalls = 4
 )
 
-// route finds the node to ask, attempt by attempt, for one call.
+// leaderRouter holds the retry state of one call to a partition, and picks the node for each attempt.
 type route struct {
 	c *Client
 	p object.PartitionID
 	l *lane
-	// harmless says that attempts have no effect.
+	// noSideEffects means that a failed attempt is never reported as having an unknown outcome.
 	harmless bool
-	tried    int // in rotation
+	tried    int // failed attempts; selects the next replica in round-robin order
 	followed int
 	broken   int
 	pause    time.Duration
-	since    time.Time // when attempts began to fail
-	last     time.Time // when the last one failed
-	// unknown says that an attempt may have had an effect.
+	since    time.Time // time of the first failure
+	last     time.Time // time of the latest failure
+	// outcomeUnknown means that an earlier attempt may have taken effect.
 	unknown bool
 }
 
-// reach asks node after node until one answers.
+// callLeader calls ask on one node after another, until an attempt succeeds or the router gives up.
 func reach[T any](ctx context.Context, r *route, ask func(node object.NodeID) (T, error)) (T, error) {
 	for {
 		node := r.node()
@@ -58,11 +56,10 @@ func reach[T any](ctx context.Context, r *route, ask func(node object.NodeID) (T
 	}
 }
 
-// here reports whether the node is this one, and has replicas.
+// isLocal reports whether node is this node and has a Service that can be called directly.
 func (r *route) here(node object.NodeID) bool { return node == r.c.node && r.c.service != nil }
 
-// node returns the node to ask next; empty where the partition has no replicas as
-// far as this node knows.
+// node returns the node to try next, or "" if no replica of the partition is known.
 func (r *route) node() object.NodeID {
 	if hint := r.l.hint(); hint != "" {
 		return hint
@@ -79,11 +76,11 @@ func (r *route) node() object.NodeID {
 	return replicas[r.tried%len(replicas)]
 }
 
-// failed takes the error of an attempt. It returns nil when another attempt is to
-// be made, after a pause if need be, and an error when the call is over.
+// handleError processes the error of a failed attempt. It returns nil if the caller should retry, after backing off
+// if necessary. Otherwise it returns the final error of the call.
 func (r *route) failed(ctx context.Context, node object.NodeID, err error) error {
 	now := r.c.cfg.Clock.Now()
-	if r.since.IsZero() || now.Sub(r.last) > r.c.cfg.Patience { // the last one was waiting at a leader
+	if r.since.IsZero() || now.Sub(r.last) > r.c.cfg.Patience { // the last attempt was waiting at a live leader
 		r.since = now
 	}
 	r.last = now
@@ -130,10 +127,11 @@ func (r *route) again() error {
 	return nil
 }
 
-// errPatience ends a call to a partition that has no leader, whatever time the call has.
-var errPatience = errors.New("no leader has answered for too long")
+// errLeaderTimeout ends a call to a partition that has had no leader for ClientConfig.LeaderTimeout, regardless of
+// the call's deadline.
+var errPatience = errors.New("timed out waiting for a leader")
 
-// wait pauses after each full round of the replicas.
+// wait backs off each time all replicas have been tried.
 func (r *route) wait(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -155,7 +153,7 @@ func (r *route) wait(ctx context.Context) error {
 	}
 }
 
-// over is the error of a call that got no answer.
+// noResponse returns the final error of a call that got no response.
 func (r *route) over(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		cause = errors.Join(context.Cause(ctx), cause)
@@ -163,23 +161,23 @@ func (r *route) over(ctx context.Context, cause error) error {
 	return &Unanswered{Partition: r.p, Unknown: r.unknown && !r.harmless, Cause: cause}
 }
 
-// Unanswered is the error of a call to a partition that got no answer: its leader
-// could not be reached, or could not replicate, until the call's time was over.
+// NoResponseError is returned if a partition did not respond in time, because its leader was unreachable or could
+// not replicate.
 type Unanswered struct {
 	Partition object.PartitionID
-	// Unknown says that the command may have been executed, or may be still.
+	// Unknown means that the command may have been executed, or may still be executed.
 	Unknown bool
 	Cause   error
 }
 
-// Error tells whether the command took effect.
+// Error returns a message that states whether the command may have taken effect.
 func (e *Unanswered) Error() string { return e.postgres().Message + ": " + e.Cause.Error() }
 
-// SQLState is 40003 where it is unknown whether the command took effect. Where it did not it
-// is 57P03 if the partition is without a leader for longer than an election takes, else 40001.
+// SQLState returns 40003 if the command may have taken effect. Otherwise it returns 57P03 if the partition has been
+// without a leader for longer than an election takes, and 40001 in all other cases.
 func (e *Unanswered) SQLState() string { return e.postgres().Code }
 
-// Unwrap returns the error for the client and the cause.
+// Unwrap returns the PostgreSQL error for the client and the underlying cause.
 func (e *Unanswered) Unwrap() []error { return []error{e.postgres(), e.Cause} }
 
 func (e *Unanswered) postgres() *pgerror.Error {

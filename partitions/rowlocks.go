@@ -15,15 +15,15 @@ import (
 	"github.com/ssmr/ssmr/partitions/state"
 )
 
-// deadlockAfter is how long a lock is waited for before it is looked whether those
-// that it waits for wait for it; it is looked again after twice as long, and so on.
+// deadlockCheckDelay is how long a lock request waits before the first deadlock check. The delay doubles after each
+// check, up to maxDeadlockCheckDelay.
 const (
 	deadlockAfter     = 50 * time.Millisecond
 	deadlockAfterMost = time.Second
 )
 
-// rowLocks returns the lock table of the partition's group, if this node leads it. Partitions
-// of a group share one, so that what spans them waits for all it needs at once.
+// rowLocks returns the lock table of the partition's Raft group, or an error if this node is not the leader. The
+// partitions of a Raft group share one table, so that a request that spans them can wait for all its locks at once.
 func (r *replica) rowLocks() (*locks.Table, error) {
 	role := r.group.Role()
 	if !role.Leading {
@@ -33,8 +33,8 @@ func (r *replica) rowLocks() (*locks.Table, error) {
 	return &r.locks.Table, nil
 }
 
-// await waits until a request is granted. An error is that of ctx, of a deadlock (40P01), or
-// says that this node does not lead any more; nothing is locked then.
+// awaitLock waits until q is granted. It fails if ctx ends, if it detects a deadlock (40P01), or if this node loses
+// leadership. After an error, q holds no locks.
 func (r *replica) await(ctx context.Context, table *locks.Table, q *locks.Request) error {
 	if table.Acquire(q) {
 		return nil
@@ -88,7 +88,7 @@ func errDeadlock(circle []locks.Wait) *pgerror.Error {
 	return pgerror.New(pgerror.DeadlockDetected, "deadlock detected").WithDetail("%s", strings.Join(lines, "\n"))
 }
 
-// lock takes locks for a session's transaction.
+// lock takes row locks for a session's transaction.
 func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.LockAnswer, error) {
 	table, err := r.rowLocks()
 	if err != nil {
@@ -105,7 +105,7 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 			return nil, err
 		}
 	} else if err = r.await(ctx, table, &locks.Request{Owner: l.Owner, Partition: r.id}); err != nil {
-		return nil, err // it waits for nobody, but for the end of a hand-over, in which the lock would be lost
+		return nil, err // the empty request only waits out a leadership transfer, which would lose the lock
 	} else if answer.Skipped = table.Try(q, l.Wait == command.LockSkips); len(answer.Skipped) > 0 && l.Wait == command.LockFails {
 		return &command.LockAnswer{Err: pgerror.New(pgerror.LockNotAvailable, "could not obtain lock on row")}, nil
 	}
@@ -113,13 +113,14 @@ func (r *replica) lock(ctx context.Context, l *command.LockRequest) (*command.Lo
 		answer.Grant = q.Given()
 		return answer, nil
 	}
-	// It asks only: no other node may have granted anything since.
+	// The request only queries the current grant. Confirm leadership, so that no other node can have granted locks
+	// since.
 	err = r.group.Read(ctx, func() error { return nil })
 	answer.Grant = table.GrantOf(l.Owner)
 	return answer, err
 }
 
-// lockTargets is lock of what a read or a write names, in the same call.
+// lockTargets locks the targets of a read or write as part of the same RPC.
 func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targets []command.Target) (*command.LockAnswer, error) {
 	ids := make([]object.ID, len(targets))
 	for i := range targets {
@@ -128,8 +129,8 @@ func (r *replica) lockTargets(ctx context.Context, l *command.LockRequest, targe
 	return r.lock(ctx, &command.LockRequest{Owner: l.Owner, Mode: l.Mode, Wait: l.Wait, IDs: ids})
 }
 
-// standing names what a transaction has locked now, after something was read. Where that is nothing any more it is
-// not what was granted before.
+// currentGrant returns the transaction's current lock grant, for use after a read. If the transaction has lost all
+// its locks, the result differs from granted.
 func (r *replica) standing(owner object.TransactionID, granted command.LockGrant) (command.LockGrant, error) {
 	table, err := r.rowLocks()
 	if err != nil {
@@ -142,21 +143,25 @@ func (r *replica) standing(owner object.TransactionID, granted command.LockGrant
 	return now, nil
 }
 
-// spareRequests are requests of commands, to be used again.
+// lockRequestPool recycles the lock requests of commands.
 var spareRequests = sync.Pool{New: func() any { return new(locks.Request) }}
 
-// barred says why commands must not be proposed.
+// rejectionError is an error that carries the reason why commands must not be proposed.
 type barred command.Reason
 
-func (b barred) Error() string { return "the commands are refused: " + command.Reason(b).String() }
+func (b barred) Error() string { return "commands rejected: " + command.Reason(b).String() }
 
-// pass has commands wait, before they are proposed, for locks that transactions have on what
-// they write; from then on until passed these wait for the commands. An error says that
-// nothing was proposed. It is barred where locks that they rely on were lost, and where those of
-// others are met by what is prepared in several groups, which must not wait for them; and as Withdrawn where they
-// take more than one entry. A command whose earlier attempt may be in the log does not wait. A change of a table's
-// schema has waited before; where that was in vain, for its lock was lost, it takes the locks of the table's objects:
-// they do not stand any more for what was read.
+// acquireCommandLocks locks the objects that the commands write, before they are proposed. It waits for
+// transactions that hold conflicting row locks. Later lock requests wait for the commands until releaseCommandLocks
+// is called. After an error the commands must not be proposed. The error is a rejectionError in these cases:
+//
+//   - command.Unlocked: the transaction has lost locks that it depends on.
+//   - command.RowLocked: a transaction that spans Raft groups hit a row lock, which it must not wait for.
+//   - command.Withdrawn: the commands do not fit in one log entry.
+//
+// A command does not wait if an earlier attempt may be in the log (conclusive). A schema change does not wait
+// either, because it already waited for its table lock. If that lock was lost, the schema change revokes the row
+// locks on the table, because they no longer protect the rows that their holders read.
 func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command.Body) (*locks.Request, error) {
 	table, err := r.rowLocks()
 	if err != nil {
@@ -210,17 +215,19 @@ func (r *replica) pass(ctx context.Context, conclusive bool, commands ...command
 	return q, err
 }
 
-// moveWait is for how long a move waits for transactions that have locked its objects: most
-// end within some milliseconds, and one that waits for its client may take for ever. Others
-// who want these objects wait as long.
+// moveLockTimeout is how long a move waits for transactions that have locked its objects. Most transactions end
+// within milliseconds, but one that is waiting for its client may never end. Other requests for these objects queue
+// behind the move for the same time.
 const moveWait = 250 * time.Millisecond
 
-// leavesGroup reports whether a Depart takes objects to another Raft group, whose leader knows nothing of their locks.
+// leavesRaftGroup reports whether b moves objects to another Raft group, whose leader would not know about their
+// locks.
 func (r *replica) leavesGroup(b *command.Depart) bool {
 	return b.To != 0 && !b.CopyOnly && !r.beside(b.To)
 }
 
-// passDepart has such a Depart wait for locks, within a bound. What is locked then is taken out of the request.
+// acquireMoveLocks waits up to moveLockTimeout for the locks of a move to another Raft group. Objects that are
+// still locked after that are removed from q.
 func (r *replica) passDepart(ctx context.Context, table *locks.Table, q *locks.Request, conclusive bool) error {
 	if !conclusive {
 		table.SkipSlow(q)
@@ -234,8 +241,9 @@ func (r *replica) passDepart(ctx context.Context, table *locks.Table, q *locks.R
 	return nil
 }
 
-// leavingLocked is a Depart whose objects stay unless they were granted: of a group, in all its spans. That goes through the log, because an
-// earlier attempt may have taken them.
+// excludeLockedObjects returns a copy of b that leaves behind the objects whose locks were not granted. A placement
+// group moves only if all its spans were granted. The command must still go through the log, because an earlier
+// attempt may already have moved those objects.
 func leavingLocked(b command.Depart, granted *locks.Request) *command.Depart {
 	free := make(map[object.ID]bool)
 	for _, id := range granted.IDs {
@@ -244,7 +252,7 @@ func leavingLocked(b command.Depart, granted *locks.Request) *command.Depart {
 	for _, s := range granted.Spans {
 		free[s.Start] = true
 	}
-	held := make(map[string]bool) // keys of groups
+	held := make(map[string]bool) // keys of the placement groups that are still locked
 	for _, s := range b.Spans {
 		if !free[s.Start] {
 			held[s.Start.Key()] = true
@@ -265,7 +273,7 @@ func passWrite(q *locks.Request, w *command.Write) {
 func passPart(q *locks.Request, b *command.Prepare) {
 	q.Owner = b.Owner
 	if len(b.Loaded) > 0 {
-		if len(b.Part.Effects) == 0 { // its first command and its last; the log's locks guard those between
+		if len(b.Part.Effects) == 0 { // only the first and last command; the state machine's locks cover the rest
 			q.Spans = append(q.Spans, b.Loaded...)
 		}
 		return
@@ -280,8 +288,8 @@ func passPart(q *locks.Request, b *command.Prepare) {
 	}
 }
 
-// passed says that commands are applied, or never will be. With committed, locks of the
-// transaction that they belong to are given up.
+// releaseCommandLocks is called once the commands have been applied or never will be. If committed is true, it also
+// releases all row locks of their transaction.
 func (r *replica) passed(q *locks.Request, committed bool) {
 	if !q.Owner.IsZero() {
 		switch {
@@ -290,7 +298,7 @@ func (r *replica) passed(q *locks.Request, committed bool) {
 		case q.Grant != (command.LockGrant{}):
 			r.locks.EndCommit(q)
 		}
-		return // the table may keep the request
+		return // do not recycle q: the lock table may still refer to it
 	}
 	r.locks.Done(q)
 	clear(q.IDs)
@@ -298,7 +306,7 @@ func (r *replica) passed(q *locks.Request, committed bool) {
 	spareRequests.Put(q)
 }
 
-// sessions lists the transactions that have locks in this partition, or wait for some.
+// lockingTransactions lists the transactions that hold or wait for row locks in this partition.
 func (r *replica) sessions() []state.TransactionInfo {
 	table, err := r.rowLocks()
 	if err != nil {

@@ -20,8 +20,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// Service is a node's part of all partitions that it holds replicas of. Its
-// methods may be called from many goroutines.
+// Service serves the partition replicas that this node holds. It is safe for concurrent use.
 type Service struct {
 	cfg      Config
 	node     object.NodeID
@@ -30,9 +29,9 @@ type Service struct {
 	locality *locality
 	queued   atomic.Int64 // commands that had to wait for locks
 
-	mu       sync.RWMutex                    // guards what follows
-	made     map[object.PartitionID]*replica // state machines
-	replicas map[object.PartitionID]*replica // that are served
+	mu       sync.RWMutex                    // guards the fields below
+	made     map[object.PartitionID]*replica // all replicas that StateMachine has created
+	replicas map[object.PartitionID]*replica // replicas that are open and serve requests
 	groups   map[object.GroupID]*admission
 	rowLocks map[object.GroupID]*groupLocks
 	closed   bool
@@ -41,8 +40,8 @@ type Service struct {
 	running sync.WaitGroup
 }
 
-// NewService registers the package's cluster methods. Partitions are opened with
-// Open; the groups that they are in are stopped by their owner, after the service.
+// NewService creates the service and registers its RPC handlers. Use Open to serve a partition. The caller owns the
+// Raft groups, and must stop them after it closes the service.
 func NewService(cfg Config, network Network) (*Service, error) {
 	if network == nil {
 		return nil, errors.New("partitions: no network")
@@ -77,8 +76,7 @@ func NewService(cfg Config, network Network) (*Service, error) {
 	return s, nil
 }
 
-// StateMachine makes the state machine of a partition, for the group that orders its
-// commands; see replication.GroupConfig.
+// StateMachine creates the state machine of a partition for its Raft group. See replication.GroupConfig.
 func (s *Service) StateMachine(id object.MachineID) (replication.StateMachine, error) {
 	if id == object.OracleMachine {
 		return nil, errors.New("partitions: partition 0 does not exist")
@@ -99,14 +97,14 @@ func (s *Service) newReplica(p object.PartitionID) *replica {
 		Arrived: r.arrived.fire,
 		Lagging: func(spans []command.Span) { go s.lagging(p, spans) },
 		Panicked: func(cause any, stack []byte) {
-			s.cfg.Logger.Error("computing a statement panicked", "partition", p, "panic", cause, "stack", string(stack))
+			s.cfg.Logger.Error("statement evaluation panicked", "partition", p, "panic", cause, "stack", string(stack))
 		},
 	})
 	return r
 }
 
-// Open has this node serve its replica of a partition, from the group that orders the
-// partition's commands. StateMachine made the group's machines, or was asked to.
+// Open starts serving this node's replica of partition p, which belongs to Raft group g. The Raft group must be
+// configured to create its state machines with StateMachine.
 func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 	m, err := g.Machine(p.Machine())
 	if err != nil {
@@ -120,7 +118,7 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 	}
 	s.mu.Unlock()
 	if r == nil {
-		return fmt.Errorf("partition %d: its group has a state machine from elsewhere", p)
+		return fmt.Errorf("partition %d: state machine was not created by this service", p)
 	}
 	r.group, r.admission, r.locks = m, a, s.locksOf(g.ID())
 	r.origins = s.locality.add(g.ID(), g, &r.locks.Table)
@@ -133,11 +131,11 @@ func (s *Service) Open(p object.PartitionID, g *replication.Group) error {
 	if err := s.serve(r); err != nil {
 		return err
 	}
-	s.cfg.Logger.Debug("partition is open", "partition", p, "group", g.ID())
+	s.cfg.Logger.Debug("opened partition", "partition", p, "group", g.ID())
 	return nil
 }
 
-// locksOf returns the lock table of a group.
+// locksOf returns the lock table of a Raft group, creating it if necessary.
 func (s *Service) locksOf(g object.GroupID) *groupLocks {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +147,7 @@ func (s *Service) locksOf(g object.GroupID) *groupLocks {
 	return t
 }
 
-// serve lets calls reach a replica.
+// serve makes a replica available to requests.
 func (s *Service) serve(r *replica) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,14 +155,13 @@ func (s *Service) serve(r *replica) error {
 		return cluster.ErrClosed
 	}
 	if s.replicas[r.id] != nil {
-		return fmt.Errorf("partition %d is open already", r.id)
+		return fmt.Errorf("partition %d is already open", r.id)
 	}
 	s.replicas[r.id] = r
 	return nil
 }
 
-// replica returns the replica of a partition; an error says that another node
-// must be asked.
+// replica returns the local replica of a partition. An error means that the caller must try another node.
 func (s *Service) replica(p object.PartitionID) (*replica, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -174,8 +171,8 @@ func (s *Service) replica(p object.PartitionID) (*replica, error) {
 	return nil, &cluster.NotLeader{}
 }
 
-// Leader returns the node that leads a partition, as far as this node's replica
-// knows; empty where it has none or does not know.
+// Leader returns the partition's leader according to the local replica. It returns "" if there is no local replica
+// or the leader is unknown.
 func (s *Service) Leader(p object.PartitionID) object.NodeID {
 	r, err := s.replica(p)
 	if err != nil {
@@ -184,7 +181,7 @@ func (s *Service) Leader(p object.PartitionID) object.NodeID {
 	return r.group.Leader()
 }
 
-// Status returns what this node's replicas know, ascending by partition.
+// Status returns the status of every local replica, sorted by partition.
 func (s *Service) Status() []Status {
 	s.mu.RLock()
 	list := make([]*replica, 0, len(s.replicas))
@@ -206,8 +203,8 @@ func (s *Service) statusOf(r *replica) Status {
 	return status
 }
 
-// Close closes cursors and pinned states, and refuses what comes later. It does not stop the
-// replicas, which are the host's. Calling it again is harmless.
+// Close closes all cursors and pinned states, and rejects later requests. It does not stop the Raft groups, which
+// the replication host owns. Close is idempotent.
 func (s *Service) Close() error {
 	s.mu.Lock()
 	if !s.closed {
@@ -222,18 +219,18 @@ func (s *Service) Close() error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, r := range s.replicas {
-		r.machine.Close() // ends what waits for locks
+		r.machine.Close() // wakes the commands that are waiting for locks
 	}
 	return nil
 }
 
-// StayLeader has the service hand over no leadership from now on. It waits for a
-// hand-over that is under way. Calling it again is harmless.
+// StopLeaderTransfers permanently stops traffic-based leadership transfers, and waits for a running transfer to
+// end. It is idempotent.
 func (s *Service) StayLeader() { s.locality.close() }
 
-// DrainLocks waits until no transaction has locks at the leaders on this node, but no longer than
-// a hand-over does: they would be lost with the leadership. Nobody gets the first one meanwhile, or
-// afterwards.
+// DrainLocks waits until no transaction holds row locks in the Raft groups that this node leads, for at most
+// lockDrainTimeout. Call it before giving up leadership, which would lose the locks. From this call on,
+// transactions that hold no locks yet are not granted any.
 func (s *Service) DrainLocks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainMost)
 	defer cancel()
@@ -254,8 +251,8 @@ func (s *Service) DrainLocks(ctx context.Context) {
 	}
 }
 
-// tend closes idle cursors, samples rates, and looks where commands come from, once a
-// second.
+// maintenanceLoop runs once a second. It closes idle cursors and pins, samples request rates, and checks whether to
+// transfer leadership.
 func (s *Service) tend() {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -283,7 +280,7 @@ func (s *Service) tend() {
 	}
 }
 
-// execute has a command executed by this node's replica.
+// execute executes a command on the local replica of p.
 func (s *Service) execute(ctx context.Context, from object.NodeID, p object.PartitionID, encoded []byte, body command.Body, conclusive bool) (any, error) {
 	r, err := s.replica(p)
 	if err != nil {
@@ -292,7 +289,7 @@ func (s *Service) execute(ctx context.Context, from object.NodeID, p object.Part
 	return r.execute(ctx, from, encoded, body, conclusive)
 }
 
-// read begins a read of this node's replica; for following see replica.read.
+// read starts a read on the local replica of p. See replica.read for the meaning of following.
 func (s *Service) read(ctx context.Context, from object.NodeID, p object.PartitionID, q *command.Read, following bool) (*command.Chunk, error) {
 	r, err := s.replica(p)
 	if err != nil {
@@ -314,7 +311,7 @@ func (s *Service) read(ctx context.Context, from object.NodeID, p object.Partiti
 	return s.keep(ctx, p, chunk, query)
 }
 
-// keep gives a chunk that is not the last one the cursor of the next.
+// attachCursor registers a cursor for the rest of query and stores its ID in chunk.
 func (s *Service) keep(ctx context.Context, p object.PartitionID, chunk *command.Chunk, query *reads.Query) (_ *command.Chunk, err error) {
 	if chunk.Cursor, err = s.cursors.add(ctx, p, query, s.cfg.Clock.Now()); err != nil {
 		return nil, err
@@ -322,21 +319,20 @@ func (s *Service) keep(ctx context.Context, p object.PartitionID, chunk *command
 	return chunk, nil
 }
 
-// next continues a read that this node holds.
+// next returns the next chunk from a cursor on this node.
 func (s *Service) next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.Chunk, error) {
 	chunk, err := s.cursors.next(ctx, p, c, s.cfg.Clock)
 	return chunk, s.broken(ctx, p, err, errCursorLost)
 }
 
-// errMalformed is the answer to a call that cannot be understood. It had no
-// effect.
+// errMalformed is returned for a request that cannot be decoded. The request had no effect.
 var errMalformed = errors.New("malformed call to a partition")
 
-// conclusiveFlag is the bit of the first byte of a call of methodExecute that
-// stands for conclusive. On the wire: append only.
+// resentFlag is set in the first byte of a methodExecute request if an earlier attempt may already be in the log
+// (see replica.execute). It is part of the wire format.
 const conclusiveFlag byte = 1
 
-// decodePartition reads the partition that a call is for.
+// decodePartition decodes the partition ID at the start of a request and returns the remaining bytes.
 func decodePartition(b []byte) (object.PartitionID, []byte, error) {
 	p, n := binary.Uvarint(b)
 	if n <= 0 || p == 0 || p > 1<<32-1 {
@@ -353,7 +349,7 @@ func (s *Service) handleExecute(ctx context.Context, from object.NodeID, req []b
 	if err != nil {
 		return nil, err
 	}
-	// What replicas cannot decode must not get into the log.
+	// A command that the replicas cannot decode must never reach the log.
 	c, err := command.DecodeCommand(encoded)
 	if err != nil {
 		return nil, err

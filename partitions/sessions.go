@@ -14,17 +14,18 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// deadlockAfterApart is how long a lock is waited for before leaders of other groups are
-// asked whether the transaction waits for itself. (Its own leader looks before.)
+// distributedDeadlockDelay is how long a lock request waits before its node checks for a deadlock across Raft
+// groups. The leader checks for a deadlock within its own Raft group earlier.
 const deadlockAfterApart = 100 * time.Millisecond
 
-// yieldAfter is deadlockAfterApart for who yields: who gives way in any circle, since it loses nothing by that.
+// yieldingDeadlockDelay replaces distributedDeadlockDelay for a transaction that always yields in a deadlock,
+// because it loses no work by restarting.
 const yieldAfter = 5 * time.Millisecond
 
-// sessions are the transactions of this node's sessions that may hold locks, and
-// where.
+// lockOwnerRegistry tracks the open transactions of this node's sessions, and the partitions in which each may hold
+// row locks.
 type sessions struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	locked map[uint64]map[object.PartitionID]struct{}
 }
 
@@ -32,11 +33,12 @@ func (c *Client) nextTransaction() object.TransactionID {
 	return object.TransactionID{Node: c.node, Incarnation: c.cfg.Incarnation, Sequence: c.sequence.Add(1)}
 }
 
-// NewTransaction names a session's transaction, for Lock. Partitions keep its locks
-// until Unlock, which has to be called.
+// NewTransaction returns a new ID for a session's transaction, to be used as the owner of row locks. The caller
+// must call Unlock to release them.
 func (c *Client) NewTransaction() object.TransactionID { return c.newOwner(false) }
 
-// seniorBit in the number of a transaction makes it older than all without it: they give way in a circle.
+// seniorBit, if set in a transaction's sequence number, makes it count as older than all transactions without the
+// bit. It therefore wins deadlocks against them.
 const seniorBit = 1 << 63
 
 func (c *Client) newOwner(senior bool) object.TransactionID {
@@ -50,7 +52,7 @@ func (c *Client) newOwner(senior bool) object.TransactionID {
 	return id
 }
 
-// Unlock gives up all locks of a session's transaction. It does not wait.
+// Unlock releases all row locks of a session's transaction. It does not block.
 func (c *Client) Unlock(owner object.TransactionID) {
 	locked := c.sessions.take(owner)
 	c.sessions.mu.Lock()
@@ -59,7 +61,7 @@ func (c *Client) Unlock(owner object.TransactionID) {
 	c.unlock(owner, locked)
 }
 
-// take forgets where a session has locks, and returns it.
+// take returns the partitions in which owner may hold locks, and clears that set.
 func (s *sessions) take(owner object.TransactionID) map[object.PartitionID]struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,20 +72,20 @@ func (s *sessions) take(owner object.TransactionID) map[object.PartitionID]struc
 	return locked
 }
 
-// unlock has leaders give up the locks of a transaction.
+// unlock asks the leaders of the given partitions to release the locks of owner.
 func (c *Client) unlock(owner object.TransactionID, in map[object.PartitionID]struct{}) {
 	for p := range in {
 		if c.service != nil && c.service.unlock(p, owner, nil) == nil {
 			continue
 		}
-		if leader := c.Leader(p); leader != "" && leader != c.node { // else its recovery does it
+		if leader := c.Leader(p); leader != "" && leader != c.node { // otherwise the leader's recovery releases them
 			c.callLater(leader, methodUnlock, appendTransaction(partitionRequest(p), owner))
 		}
 	}
 }
 
-// UnlockObjects gives up some locks of a session's transaction, which goes on. It waits for the
-// leader's answer, for a while.
+// UnlockObjects releases the locks on the given objects while the transaction continues. It waits up to
+// closeTimeout for the leader's response.
 func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
 	ctx, cancel := context.WithTimeout(c.closingContext, closeTimeout)
 	defer cancel()
@@ -101,14 +103,14 @@ func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID,
 	})
 }
 
-// noteLock remembers that a session has locks in a partition, or may have.
+// trackLocks records that owner may hold locks in partition p.
 func (c *Client) noteLock(owner object.TransactionID, p object.PartitionID) error {
 	s := &c.sessions
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	locked, known := s.locked[owner.Sequence]
 	if !known || owner.Node != c.node || owner.Incarnation != c.cfg.Incarnation {
-		return pgerror.New(pgerror.InternalError, "locks of a transaction that this node does not have")
+		return pgerror.New(pgerror.InternalError, "lock requested for a transaction that is not open on this node")
 	}
 	if locked == nil {
 		locked = make(map[object.PartitionID]struct{})
@@ -118,8 +120,8 @@ func (c *Client) noteLock(owner object.TransactionID, p object.PartitionID) erro
 	return nil
 }
 
-// unlocked forgets that a session has locks where its transaction was committed in one entry
-// of the log: the leader has given them up.
+// untrackLocks is called after a transaction has committed in one log entry. The leader has already released its
+// locks in that Raft group, so Unlock can skip those partitions.
 func (c *Client) unlocked(owner object.TransactionID, participants []object.PartitionID) {
 	c.sessions.mu.Lock()
 	defer c.sessions.mu.Unlock()
@@ -137,9 +139,9 @@ func (c *Client) unlocked(owner object.TransactionID, participants []object.Part
 	})
 }
 
-// Lock locks objects, or ranges, for a session's transaction, in the memory of the partition's
-// leader. It waits until ctx ends, where it is to wait; where the session would wait for itself
-// the answer is 40P01. Whatever the answer, there may be locks until Unlock.
+// Lock locks objects or key ranges for a session's transaction. The locks live in the memory of the partition's
+// leader. If the request allows waiting, Lock waits until ctx ends. A deadlock is reported in the result as 40P01.
+// Whatever the result, the transaction may hold locks until Unlock is called.
 func (c *Client) Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockAnswer, error) {
 	return c.lock(ctx, p, l, false)
 }
@@ -165,9 +167,8 @@ func (c *Client) lock(ctx context.Context, p object.PartitionID, l *command.Lock
 	return a, err
 }
 
-// watchDeadlock looks, until stop is called, whether a transaction waits for itself over
-// several groups. If it does, and is the one that has to give way, the context that it returns
-// ends: see deadlockOf.
+// watchDeadlock checks periodically for a deadlock across Raft groups, until stop is called. If owner is chosen as
+// the victim of one, the returned context is canceled. Use deadlockOf to get the error.
 func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, yields bool) (watched context.Context, stop func()) {
 	if c.cfg.Apart != nil && !c.cfg.Apart() {
 		return ctx, func() {}
@@ -199,7 +200,7 @@ func (c *Client) watchDeadlock(ctx context.Context, owner object.TransactionID, 
 	}
 }
 
-// deadlockOf returns the deadlock that has ended a call; nil where none has.
+// deadlockOf returns the deadlock error that canceled a failed call, or nil if there was no deadlock.
 func deadlockOf(ctx context.Context, err error) *pgerror.Error {
 	if err == nil {
 		return nil
@@ -210,25 +211,25 @@ func deadlockOf(ctx context.Context, err error) *pgerror.Error {
 	return nil
 }
 
-// apart reports whether partitions are in several groups.
+// multipleRaftGroups reports whether the partitions are spread over several Raft groups.
 func (c *Client) apart() bool {
 	list := c.allPartitions()
 	return len(list) > 1 && (c.cfg.Group == nil || !c.together(list))
 }
 
-// deadlocked returns an error where a transaction waits, over others, for itself, and has to
-// give way: of those in the circle, the one that began last does, and one that yields.
+// checkDeadlock returns an error if owner is in a wait cycle and is the victim. The victim is the youngest
+// transaction in the cycle. If yields is set, owner is always the victim.
 func (c *Client) deadlocked(ctx context.Context, owner object.TransactionID, yields bool) *pgerror.Error {
 	way := circle(c.waits(ctx), owner)
 	if len(way) == 0 || !yields && slices.ContainsFunc(way, func(w locks.Wait) bool { return later(w.Waiter, owner) }) {
-		return nil // there is none, or another gives way
+		return nil // no deadlock, or another transaction is the victim
 	}
 	return errDeadlock(way)
 }
 
-// DeadlockedBehind is for a transaction that waits for something else than locks of partitions: others
-// says of all that do whom they wait for. It returns 40P01 where the transaction waits, over others,
-// for itself, and is the last of these that began.
+// CheckDeadlockWith checks for a deadlock on behalf of a transaction that waits for something other than a
+// partition's locks. others maps every such waiter to the transactions that it waits for. The result is a 40P01
+// error if owner is in a wait cycle and is the youngest of those waiters in it.
 func (c *Client) DeadlockedBehind(ctx context.Context, owner object.TransactionID, others map[object.TransactionID][]object.TransactionID) *pgerror.Error {
 	waits := c.waits(ctx)
 	for waiter, holders := range others {
@@ -241,7 +242,7 @@ func (c *Client) DeadlockedBehind(ctx context.Context, owner object.TransactionI
 	return errDeadlock(way)
 }
 
-// waits says of transactions whom they wait for in partitions.
+// waitsForGraph collects the waits-for graph from the leaders of all partitions.
 func (c *Client) waits(ctx context.Context) map[object.TransactionID][]object.TransactionID {
 	ctx, cancel := context.WithTimeout(ctx, deadlockAfterMost)
 	defer cancel()
@@ -259,8 +260,7 @@ func (c *Client) waits(ctx context.Context) map[object.TransactionID][]object.Tr
 	return waits
 }
 
-// circle returns the way from a transaction over those that it waits for back to itself; nil where
-// there is none.
+// findWaitCycle returns a path in the waits-for graph from owner back to itself, or nil if there is none.
 func circle(waits map[object.TransactionID][]object.TransactionID, owner object.TransactionID) []locks.Wait {
 	seen := make(map[object.TransactionID]bool)
 	var search func(at object.TransactionID) []locks.Wait
@@ -307,8 +307,8 @@ func (s *Service) handleLock(ctx context.Context, _ object.NodeID, req []byte) (
 	return command.AppendLockAnswer(nil, out), nil
 }
 
-// unlock gives up the locks of a transaction in the partition's group, or those of some objects.
-// The error says that this node does not lead it.
+// unlock releases the locks of owner on ids. If ids is nil, it releases all locks of owner in the partition's Raft
+// group. It fails if this node is not the leader.
 func (s *Service) unlock(p object.PartitionID, owner object.TransactionID, ids []object.ID) error {
 	r, err := s.replica(p)
 	if err != nil {
@@ -339,8 +339,8 @@ func (s *Service) handleUnlock(_ context.Context, _ object.NodeID, req []byte) (
 	return nil, s.unlock(p, owner, ids)
 }
 
-// later orders transactions: by their number, which is about as old as they are, and
-// then in some way that all nodes agree on.
+// isYounger reports whether transaction a started after b. It compares sequence numbers, which approximate age, and
+// breaks ties in the same way on every node.
 func later(a, b object.TransactionID) bool {
 	if a.Sequence != b.Sequence {
 		return a.Sequence^seniorBit > b.Sequence^seniorBit
@@ -351,8 +351,7 @@ func later(a, b object.TransactionID) bool {
 	return a.Incarnation > b.Incarnation
 }
 
-// allPartitions lists the partitions, or those that this node has sent anything to
-// where it is not told.
+// allPartitions lists all partitions. Without ClientConfig.Partitions, it lists those that this node has contacted.
 func (c *Client) allPartitions() []object.PartitionID {
 	if c.cfg.Partitions != nil {
 		return c.cfg.Partitions()
@@ -362,14 +361,15 @@ func (c *Client) allPartitions() []object.PartitionID {
 	return slices.Collect(maps.Keys(c.lanes))
 }
 
-// What a node says of a transaction that it is asked for.
+// Responses to methodCoordinatorStatus, which asks a node whether one of its transactions is still active.
 const (
 	knowsNothing byte = iota
 	knowsUndecided
 	knowsSession
 )
 
-// knows says what this node has to do with a transaction still.
+// coordinatorStatus returns whether this node is still deciding the transaction, still has its session open, or
+// does not know it.
 func (c *Client) knows(id object.TransactionID) byte {
 	if id.Node != c.node || id.Incarnation != c.cfg.Incarnation {
 		return knowsNothing
@@ -394,4 +394,4 @@ func (c *Client) handleKnows(_ context.Context, _ object.NodeID, req []byte) ([]
 	return answers, in.err()
 }
 
-var errShort = errors.New("an answer is too short")
+var errShort = errors.New("response is too short")

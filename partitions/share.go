@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// What is executed in one entry of a log has so many bytes and targets at most, over all partitions:
-// it is applied within some ten milliseconds. A larger part is staged in chunks, which cost more for
-// each row, and come to an entry with those of other partitions.
+// Size limits for commands. oneEntryBytes and oneEntryTargets limit a transaction that executes in one log entry,
+// summed over all partitions, so that it is applied within tens of milliseconds. A larger part is staged in chunks.
+// Chunks cost more per row, and share a log entry with the chunks of other partitions.
 const (
 	oneEntryBytes   = 2 << 20
 	oneEntryTargets = 4096
@@ -20,32 +20,33 @@ const (
 	chunkWrites  = 512
 )
 
-// share is one participant's part of a transaction that is under way.
+// participantState is the coordinator's record of one participant: its part of the transaction, the progress of
+// sending it, and its vote.
 type share struct {
 	partition object.PartitionID
 	part      *command.Part
 	grant     command.LockGrant
-	index     int     // in Transaction.Parts
-	chunks    []chunk // that are left to be sent
-	sent      int     // chunks that were answered yes
+	index     int     // index in Transaction.Parts
+	chunks    []chunk // chunks that remain to be sent
+	sent      int     // number of chunks that got a yes vote
 	whole     *command.Vote
-	returned  int // bytes of rows
+	returned  int // total size of the RETURNING rows so far
 	vote      *command.Vote
 	err       error
 }
 
-// chunk is what one Prepare carries. For each of its Writes, writes says which one
-// of the part it belongs to, and offset how many of its targets came before; nil:
-// they are those of the part.
+// prepareChunk is the piece of a participant's part that one Prepare carries. For each Write in the chunk, writes
+// holds the index of the original Write, and offset holds the index of the chunk's first target in that Write. Both
+// are nil if the part was not split.
 type chunk struct {
 	part   command.Part
 	writes []int
 	offset []int
 }
 
-// split cuts a part into chunks, which are staged: parts of several partitions come to one entry, so each is
-// small. A Write over spans has a chunk of its own where it is not alone, because it may have to go on before what
-// follows it.
+// splitIntoChunks splits a part into chunks for staging. Chunks are small because those of several partitions share
+// a log entry. A Write over spans gets its own chunk unless it is the only Write, because it may need continuation
+// commands before the next Write runs.
 func split(part *command.Part) []chunk {
 	if within([]command.Share{{Part: *part}}, chunkBytes, chunkTargets) {
 		return []chunk{{part: *part}}
@@ -59,7 +60,7 @@ func split(part *command.Part) []chunk {
 		e := &part.Effects[i]
 		s.room(len(e.ID) + len(e.Row) + 32)
 		s.now.part.Effects = append(s.now.part.Effects, *e)
-		if s.targets++; e.Kind != command.EffectNone && e.Revision != 0 { // what is replaced takes longer
+		if s.targets++; e.Kind != command.EffectNone && e.Revision != 0 { // overwriting an existing object costs more
 			s.targets += chunkTargets/stagedChanges - 1
 		}
 	}
@@ -76,7 +77,7 @@ type splitter struct {
 	bytes, targets int
 }
 
-// room ends the chunk where so many bytes do not fit in any more.
+// reserve accounts for more bytes. It first starts a new chunk if they do not fit in the current one.
 func (s *splitter) room(bytes int) {
 	if s.bytes > 0 && s.bytes+bytes > chunkBytes || s.targets >= chunkTargets || len(s.now.part.Writes) >= chunkWrites {
 		s.end()
@@ -88,11 +89,11 @@ func (s *splitter) end() {
 	tables := s.now.part.Tables
 	s.chunks = append(s.chunks, s.now)
 	s.now = chunk{}
-	s.now.part.Tables = tables // of the effects that follow
+	s.now.part.Tables = tables // later effects need the table versions as well
 	s.bytes, s.targets = 0, 0
 }
 
-// write adds a Write, cut by its targets where it has many.
+// write adds a Write, splitting its targets over several chunks if necessary.
 func (s *splitter) write(index int, w *command.Write) {
 	if len(w.Targets) == 0 {
 		if s.bytes > 0 || len(s.now.part.Writes) > 0 {
@@ -136,7 +137,8 @@ func (s *splitter) add(index, offset int, w *command.Write) {
 	s.now.offset = append(s.now.offset, offset)
 }
 
-// fit reports whether parts can be executed in one entry. A Write over spans has to be alone.
+// fitsOneEntry reports whether parts can be executed in one log entry. A Write over spans qualifies only if it is
+// the only Write of the only part.
 func fit(parts []command.Share) bool { return within(parts, oneEntryBytes, oneEntryTargets) }
 
 func within(parts []command.Share, mostBytes, mostTargets int) bool {
@@ -171,15 +173,15 @@ func spanBytes(spans []command.Span) int {
 	return n
 }
 
-// take adds the yes of the first chunk that is left. It reports whether there are more
-// to be sent: the next chunks, or what a Write over spans has not come to.
+// recordYes records the yes vote for the first remaining chunk. It reports whether there is more to send: further
+// chunks, or the rest of a Write over spans.
 func (s *share) take(v *command.Vote) (more bool) {
 	now := s.chunks[0]
 	s.chunks = s.chunks[1:]
 	s.sent++
 	rest := restOf(&now, v)
 	if s.whole == nil && len(s.chunks) == 0 && rest == nil {
-		s.whole = v // as it is
+		s.whole = v // a single chunk needs no merging
 		return false
 	}
 	if s.whole == nil {
@@ -197,7 +199,7 @@ func (s *share) take(v *command.Vote) (more bool) {
 	return len(s.chunks) > 0
 }
 
-// merge adds the result of a Write of a chunk to that of the part's Write.
+// merge adds the result of a chunk's i-th Write to the result of the original Write.
 func (s *share) merge(c *chunk, i int, result *command.Result) {
 	index, offset := i, 0
 	if c.writes != nil {
@@ -214,8 +216,8 @@ func (s *share) merge(c *chunk, i int, result *command.Result) {
 	}
 }
 
-// restOf is the chunk that goes on with a Write over spans, which is alone in its
-// chunk; nil where it is done.
+// continuationChunk returns the chunk that continues an unfinished Write over spans, or nil if the Write is done.
+// Such a Write is the only one in its chunk.
 func restOf(c *chunk, v *command.Vote) *chunk {
 	for i, result := range v.Results {
 		if len(result.Rest) == 0 {
@@ -233,7 +235,7 @@ func restOf(c *chunk, v *command.Vote) *chunk {
 	return nil
 }
 
-// errReturned is the vote on a statement that returns more than a node holds.
+// returningTooLargeVote returns the vote for a statement whose RETURNING rows exceed maxReturningBytes.
 func errReturned() *command.Vote {
-	return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING gives more than %d bytes", maxReturned)}
+	return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING produces more than %d bytes", maxReturned)}
 }

@@ -13,33 +13,31 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// snapshotMost is for how long a snapshot is tried.
+// snapshotTimeout is how long taking a snapshot is retried.
 const snapshotMost = 10 * time.Second
 
-// Snapshot is the state of several partitions at one instant. Its methods may be
-// called from several goroutines.
+// Snapshot is a consistent view of several partitions at one instant. It is safe for concurrent use.
 type Snapshot struct {
 	c            *Client
-	*sharedParts // without parts where here is set
+	*sharedParts // has no parts if local is set
 	here         *pinnedHere
 	once         sync.Once
 	keeping      keeping
 }
 
-// pinnedPart is one partition of a snapshot: its pinned state, and what counts there
-// beside what is stored.
+// snapshotPartition is one partition of a snapshot. It holds the pinned state, plus the prepared transactions and
+// outgoing moves whose objects are visible there.
 type pinnedPart struct {
 	pinned   *command.Pinned
 	include  []object.TransactionID
 	outgoing []object.LocationVersion
-	states   map[object.TransactionID]command.TransactionState // of pinned
+	states   map[object.TransactionID]command.TransactionState // state of each transaction in pinned
 }
 
-// Snapshot pins the state of partitions at one instant, between the call and its
-// return: everything that was acknowledged before the call is in it. It must be closed.
-// Where no such instant is found for 10 s, the error is 40001; where a partition has no
-// leader, 57P03. Calls for the same
-// partitions that come while a state is being pinned share the next one.
+// Snapshot pins the state of the partitions at one instant during the call. The snapshot includes every write that
+// was acknowledged before the call. The caller must close it. If no consistent instant is found within 10 s, the
+// error is 40001. If a partition has no leader, it is 57P03. Calls for the same partitions that arrive while a
+// snapshot is being taken share the next one.
 func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID) (*Snapshot, error) {
 	if len(parts) == 0 {
 		return &Snapshot{c: c, sharedParts: &sharedParts{}}, nil
@@ -52,7 +50,7 @@ func (c *Client) Snapshot(ctx context.Context, parts []object.PartitionID) (*Sna
 	return c.rounds.share(ctx, c, wanted, func() (*sharedParts, error) { return c.pinUntil(ctx, wanted) })
 }
 
-// pinUntil tries until an instant is found at which all partitions can be pinned.
+// pinWithRetry retries until all partitions are pinned at the same instant.
 func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sharedParts, error) {
 	since := c.cfg.Clock.Now()
 	r := retries{c: c}
@@ -72,8 +70,8 @@ func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sh
 					return nil, r.over(ctx, errPatience)
 				}
 			}
-			return nil, pgerror.New(pgerror.SerializationFailure, "no moment was found at which all partitions could be pinned").
-				WithHint("The statement changed nothing and may be started over.")
+			return nil, pgerror.New(pgerror.SerializationFailure, "could not obtain a consistent snapshot of all partitions").
+				WithHint("The statement changed nothing and can be retried.")
 		}
 		if len(more) > 0 {
 			wanted = slices.Compact(slices.Sorted(slices.Values(append(wanted, more...))))
@@ -85,8 +83,8 @@ func (c *Client) pinUntil(ctx context.Context, wanted []object.PartitionID) (*sh
 	}
 }
 
-// pinAll tries once. Without a snapshot and an error it has to be tried again, with more
-// partitions where some are named.
+// pinAll makes one attempt to pin the partitions. If it returns neither a snapshot nor an error, the caller must
+// retry and include the partitions in more.
 func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes map[object.PartitionID]*route) (s *sharedParts, more []object.PartitionID, err error) {
 	round := c.newPinning(wanted, routes)
 	failed := round.pin(ctx)
@@ -122,7 +120,7 @@ func (c *Client) pinAll(ctx context.Context, wanted []object.PartitionID, routes
 	}
 	if more, err = s.transit(ctx, c); err != nil || len(more) > 0 {
 		if err != nil && ctx.Err() == nil {
-			err = nil // the pin was lost: all over again
+			err = nil // the pin was lost, so retry
 		}
 		return s, more, err
 	}
@@ -138,9 +136,9 @@ func newPinnedPart(p *command.Pinned) *pinnedPart {
 	return part
 }
 
-// include decides for each transaction that is prepared in a pinned state whether it
-// counts as committed: that is so if all its participants have it prepared or committed
-// at this instant. It returns participants that have to be pinned to be asked.
+// resolvePrepared decides which prepared transactions are visible in the snapshot. A transaction is visible if all
+// its participants have prepared or committed it in their pinned states. It returns the participants that must also
+// be pinned to decide this.
 func (s *sharedParts) include() (more []object.PartitionID) {
 	for _, part := range s.parts {
 		for i := range part.pinned.Transactions {
@@ -167,9 +165,9 @@ func (s *sharedParts) include() (more []object.PartitionID) {
 	return more
 }
 
-// transit decides for each move whose objects have left a pinned state where they are:
-// at its destination if they have arrived in that pinned state, else still here. It returns
-// destinations that have to be pinned to be asked.
+// resolveMoves decides in which partition the objects of each unfinished move are visible. They are visible in the
+// destination if its pinned state has them, and otherwise in the source. It returns the destinations that must also
+// be pinned to decide this.
 func (s *sharedParts) transit(ctx context.Context, c *Client) (more []object.PartitionID, err error) {
 	type question struct{ from, to object.PartitionID }
 	moves := make(map[question][]object.LocationVersion)
@@ -203,7 +201,7 @@ func (s *sharedParts) transit(ctx context.Context, c *Client) (more []object.Par
 	return nil, nil
 }
 
-// Includes reports whether the snapshot has a partition's state.
+// Includes reports whether the snapshot covers partition p.
 func (s *Snapshot) Includes(p object.PartitionID) bool {
 	return s.parts[p] != nil || s.here.of(p) != nil
 }
@@ -223,7 +221,7 @@ func (s *Snapshot) view(p object.PartitionID, v *command.View) error {
 	return nil
 }
 
-// Read is Client.Read of the snapshot. Where the state is gone the error is 40001.
+// Read is like Client.Read, but reads from the snapshot. If the pinned state was lost, the error is 40001.
 func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error) {
 	q := *r
 	q.MaxStaleness = 0
@@ -243,7 +241,7 @@ func (s *Snapshot) Read(ctx context.Context, p object.PartitionID, r *command.Re
 	return command.DecodeChunk(answer)
 }
 
-// Evaluate is Client.Evaluate of the snapshot.
+// Evaluate is like Client.Evaluate, but uses the snapshot.
 func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error) {
 	q := *e
 	if !validWrite(q.Write) {
@@ -265,8 +263,8 @@ func (s *Snapshot) Evaluate(ctx context.Context, p object.PartitionID, e *comman
 	return command.DecodeEvaluation(answer)
 }
 
-// pinLost makes the failure of a call to a node that holds a pinned state the loss of
-// that. What the partition says of the statement stays as it is.
+// asPinLost reports a failed RPC to the node that holds a pinned state as the loss of that state. Errors returned
+// by the partition itself are left unchanged.
 func pinLost(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return err
@@ -278,7 +276,7 @@ func pinLost(ctx context.Context, err error) error {
 	return errors.Join(errPinLost(), err)
 }
 
-// Close lets the state go. It does not wait. Open cursors stay.
+// Close releases the snapshot without blocking. Open cursors remain valid.
 func (s *Snapshot) Close() {
 	s.once.Do(func() {
 		s.keeping.end()
@@ -290,7 +288,7 @@ func (s *Snapshot) Close() {
 	})
 }
 
-// unpin lets the pinned states go.
+// unpin releases the pinned states on all nodes.
 func (s *sharedParts) unpin(c *Client) {
 	nodes := make(map[object.NodeID][]command.Pin)
 	for _, part := range s.parts {

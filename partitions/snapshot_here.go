@@ -8,14 +8,14 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 )
 
-// pinnedHere are the states of partitions that share a group which this node leads, pinned at one moment. Nobody was held up
-// for that, and nobody else has to be asked.
+// localSnapshot is a snapshot of partitions in one Raft group that this node leads. Taking it blocks no writers and
+// needs no RPCs.
 type pinnedHere struct {
-	parts  []object.PartitionID // ascending
+	parts  []object.PartitionID // sorted
 	states []*reads.Pinned
 }
 
-// pinHere pins partitions so; nil where that cannot be.
+// tryLocalSnapshot pins the partitions as a localSnapshot. It returns nil if that is not possible.
 func (c *Client) pinHere(ctx context.Context, wanted []object.PartitionID) *pinnedHere {
 	if c.service == nil {
 		return nil
@@ -43,7 +43,7 @@ func (c *Client) pinHere(ctx context.Context, wanted []object.PartitionID) *pinn
 	return h
 }
 
-// of returns the state of a partition; nil: it has none.
+// stateOf returns the pinned state of partition p, or nil if the snapshot does not cover p.
 func (h *pinnedHere) of(p object.PartitionID) *reads.Pinned {
 	if h == nil {
 		return nil

@@ -5,33 +5,33 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Size counts objects and the bytes of their keys and values.
+// Size is a number of objects and the total bytes of their keys and values.
 type Size struct {
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
 }
 
-// Status is what one replica knows of its partition at one moment.
+// Status is one replica's current view of its partition.
 type Status struct {
 	Partition object.PartitionID `json:"partition"`
-	Node      object.NodeID      `json:"node"` // that answered
+	Node      object.NodeID      `json:"node"` // node that reported this status
 	Leader    object.NodeID      `json:"leader"`
 	Leading   bool               `json:"leading"`
 	Replicas  []object.NodeID    `json:"replicas"`
-	Applied   uint64             `json:"applied"` // index of the last entry applied
+	Applied   uint64             `json:"applied"` // index of the last applied log entry
 	Size      Size               `json:"size"`
-	// Tables tells the size of each table that has objects here.
+	// Tables holds the size of each table that has objects in this partition.
 	Tables map[object.TableID]Size `json:"tables"`
-	// CommandsPerSecond counts commands and reads that this node answered for the
-	// partition, over the last seconds.
+	// CommandsPerSecond is the rate of commands and reads that this node served for the partition over the last few
+	// seconds.
 	CommandsPerSecond float64 `json:"commandsPerSecond"`
-	// Unbuilt are local indexes that are still to be built here.
+	// UnbuiltIndexes lists the local indexes that this partition has not finished building.
 	Unbuilt  []command.BuildIndex `json:"unbuilt,omitempty"`
-	Markers  int64                `json:"markers"`  // ids that are remembered without an object
-	Outgoing int64                `json:"outgoing"` // moves that have departed and are not settled
+	Markers  int64                `json:"markers"`  // IDs that have a record but no object
+	Outgoing int64                `json:"outgoing"` // outgoing moves whose source is not cleaned up yet
 	Parked   int                  `json:"parked"`
-	Cursors  int                  `json:"cursors"` // of the whole node
-	Pins     int                  `json:"pins"`    // of the whole node
-	Refused  uint64               `json:"refused"` // commands and reads since start
+	Cursors  int                  `json:"cursors"` // open cursors on the whole node
+	Pins     int                  `json:"pins"`    // pinned states on the whole node
+	Refused  uint64               `json:"refused"` // commands and reads rejected since the node started
 	Failed   string               `json:"failed,omitempty"`
 }

@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	// hastyAttempts is how often all participants are asked at once, none of which
-	// waits for locks, before they are asked one after another and wait. (With 64 clients
-	// on 10 objects, 2 give half of the throughput that 1 gives.)
+	// noWaitAttempts is how many attempts prepare all participants concurrently without waiting for locks. Later
+	// attempts prepare them one at a time and wait. With 64 clients on 10 objects, a value of 2 gives half the
+	// throughput of 1.
 	hastyAttempts = 1
-	// maxYields is how often a statement that locks several groups gives way to sessions in a circle, whatever their age.
-	// Then they do: it would wait for ever where new ones come all the time.
+	// maxYields is how many times a statement that takes locks in several Raft groups yields in a deadlock,
+	// regardless of age. After that the other transactions must yield, because a steady stream of new ones would
+	// otherwise starve the statement.
 	maxYields = 4
-	// hastyTime is for how long one that is refused as Busy tries.
+	// busyRetryTimeout is how long a transaction is retried after it is rejected with command.Busy.
 	hastyTime = time.Second
-	// retriesMost is for how long what has no deadline of its own is attempted again.
+	// retryTimeout limits the retries of an operation that has no deadline of its own.
 	retriesMost = time.Minute
-	// Back-off between attempts.
+	// Bounds of the backoff between attempts.
 	retryFirst = time.Millisecond
 	retryMost  = 50 * time.Millisecond
 )
 
-// Transact has parts executed, all or none, at one instant. It is committed where all
-// votes, which are in the order of the parts, are yes; else nothing took effect in any
-// partition, and nothing will. A vote that is refused as Aborted where another one is
-// not yes is of a partition that was not asked any more. Locks of other transactions
-// are waited for. See the package comment for errors.
+// Transact executes the parts of t atomically, and waits for the locks of other transactions. It returns one vote
+// per part, in the order of the parts. The transaction is committed if all votes are yes. Otherwise it has no
+// effect in any partition, now or later. If one partition does not vote yes, partitions that were not asked get a
+// command.Aborted rejection. See the package comment for errors.
 func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error) {
 	for i := range t.Parts {
 		if !validPart(&t.Parts[i].Part) || t.Parts[i].Partition == 0 {
@@ -63,7 +63,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 		r.n = r.hasty
 	}
 	if !t.Owner.IsZero() {
-		for _, p := range participants { // they may lock what the session has not
+		for _, p := range participants { // the commit may take locks that the session does not hold yet
 			if err := c.noteLock(t.Owner, p); err != nil {
 				return nil, err
 			}
@@ -88,7 +88,7 @@ func (c *Client) Transact(ctx context.Context, t *command.Transaction) ([]*comma
 		}
 		if err != nil {
 			if undecided(err) && slices.ContainsFunc(t.Parts, reliesOnLocks) {
-				c.sessions.take(t.Owner) // Unlock would come too early: the leaders give them up when it is decided
+				c.sessions.take(t.Owner) // keep Unlock from releasing them; the leaders do so after the decision
 			}
 			if !c.withoutEffect(ctx, err) || c.cfg.Clock.Now().Sub(began) > retriesMost || !r.pause(ctx) {
 				return nil, err
@@ -125,7 +125,7 @@ func notYes(v *command.Vote) bool { return !v.Yes() }
 
 func reliesOnLocks(s command.Share) bool { return s.Grant != (command.LockGrant{}) }
 
-// undecided reports whether an attempt that has ended with an error may still be committed.
+// mayStillCommit reports whether an attempt that failed with err may nevertheless commit.
 func undecided(err error) bool {
 	var u *Unanswered
 	return errors.As(err, &u) && u.Unknown
@@ -135,17 +135,17 @@ func rowLockedVote(v *command.Vote) bool {
 	return v.Refusal != nil && v.Refusal.Reason == command.RowLocked
 }
 
-// heldLocks are locks, as sessions have them, that a transaction takes on all that it writes
-// before it prepares that in several groups: what is prepared never waits for a session,
-// which might wait for it.
+// commitLocks holds row locks on everything that a transaction writes, taken before it prepares in several Raft
+// groups. A prepared transaction must never wait for a session's row lock, because that session might be waiting
+// for it.
 type heldLocks struct {
 	c     *Client
-	owner object.TransactionID // the session's transaction; zero: none
-	own   bool                 // it was made here
+	owner object.TransactionID // transaction that owns the locks; zero if there is none yet
+	own   bool                 // owner was created here, not by a session
 }
 
-// take locks, in ascending order of partitions. Where the transaction would wait for itself, and
-// has nothing but what was taken here, it starts over.
+// acquire takes the locks in ascending partition order. After a deadlock it releases them and retries, unless the
+// owner is a session's transaction, which may hold other locks.
 func (h *heldLocks) take(ctx context.Context, t *command.Transaction) error {
 	for tries := 0; ; tries++ {
 		if h.owner.IsZero() {
@@ -201,14 +201,14 @@ func withdrawnVote(v *command.Vote) bool {
 	return v.Refusal != nil && v.Refusal.Reason == command.Withdrawn
 }
 
-// withoutEffect reports whether an attempt has got no answer, has taken no effect, and is
-// worth another one: a participant was lost on the way, and may have another leader now.
+// isRetryable reports whether an attempt that got no response had no effect and should be retried. That is the case
+// if a participant became unreachable, because it may have a new leader by now.
 func (c *Client) withoutEffect(ctx context.Context, err error) bool {
 	var u *Unanswered
 	return errors.As(err, &u) && !u.Unknown && !errors.Is(err, errPatience) && ctx.Err() == nil && c.closingContext.Err() == nil
 }
 
-// participantsOf lists the partitions of a transaction, ascending.
+// participantsOf returns the partitions of a transaction in ascending order.
 func participantsOf(t *command.Transaction) ([]object.PartitionID, error) {
 	list := make([]object.PartitionID, len(t.Parts))
 	for i := range t.Parts {
@@ -223,17 +223,16 @@ func participantsOf(t *command.Transaction) ([]object.PartitionID, error) {
 	return list, nil
 }
 
-// retries decides whether a transaction is attempted again.
+// retryState decides whether and when a transaction is retried.
 type retries struct {
 	c     *Client
-	hasty int // attempts that do not wait
-	n     int // attempts so far
+	hasty int // number of initial attempts that do not wait for locks
+	n     int // number of attempts so far
 	since time.Time
 	delay time.Duration
 }
 
-// judge looks at the votes of an attempt. again says that another one is worth it,
-// wait that it should not be made at once.
+// shouldRetry examines the votes of an attempt. again reports whether to retry, and wait whether to back off first.
 func (r *retries) judge(votes []*command.Vote) (again, wait bool) {
 	locked, busy, committed := false, false, true
 	for _, v := range votes {
@@ -274,11 +273,11 @@ func (r *retries) judge(votes []*command.Vote) (again, wait bool) {
 	if busy && r.c.cfg.Clock.Now().Sub(r.since) > hastyTime {
 		return false, false
 	}
-	// From here on it waits in queues: there it is best placed now.
+	// Do not back off before the first attempt that waits in the lock queues. The sooner it joins them, the better.
 	return true, busy || r.n != r.hasty
 }
 
-// pause backs off, and reports false where ctx has ended.
+// pause backs off. It returns false if ctx ends or the client is closed.
 func (r *retries) pause(ctx context.Context) bool {
 	r.delay = min(max(2*r.delay, retryFirst), retryMost)
 	timer := time.NewTimer(r.delay/2 + r.c.jitter(r.delay/2))
@@ -292,7 +291,7 @@ func (r *retries) pause(ctx context.Context) bool {
 	return false
 }
 
-// lockedAt returns the partition that a transaction was refused by.
+// rejectingPartition returns the first partition that did not vote yes.
 func lockedAt(t *command.Transaction, votes []*command.Vote) object.PartitionID {
 	for i, v := range votes {
 		if !v.Yes() {
@@ -302,8 +301,8 @@ func lockedAt(t *command.Transaction, votes []*command.Vote) object.PartitionID 
 	return t.Parts[0].Partition
 }
 
-// run makes one attempt. The votes are in the order of the parts; an error says that
-// there is no answer.
+// run makes one commit attempt and returns the votes in the order of the parts. An error means that a participant
+// did not respond.
 func (x *transaction) run(ctx context.Context, wait bool) ([]*command.Vote, error) {
 	if len(x.shares) == 1 {
 		if vote, err := x.alone(ctx, wait); vote != nil || err != nil {
@@ -318,8 +317,8 @@ func (x *transaction) run(ctx context.Context, wait bool) ([]*command.Vote, erro
 	return x.await(ctx)
 }
 
-// alone commits a transaction of one participant in one entry of its log. The vote is
-// nil where the part is too large for that; what was executed is staged then.
+// commitSinglePartition commits a transaction with one participant in one log entry. It returns a nil vote if the
+// part is too large for that. Any work that was already executed then stays staged.
 func (x *transaction) alone(ctx context.Context, wait bool) (*command.Vote, error) {
 	s := &x.shares[0]
 	if !fit([]command.Share{{Part: *s.part}}) {
@@ -337,13 +336,13 @@ func (x *transaction) alone(ctx context.Context, wait bool) (*command.Vote, erro
 		return nil, err
 	}
 	switch {
-	case withdrawnVote(vote): // it takes more than one entry
-		if s.chunks = split(s.part); len(s.chunks) == 1 { // the second command is empty, and votes
+	case withdrawnVote(vote): // too large for one log entry
+		if s.chunks = split(s.part); len(s.chunks) == 1 { // add an empty final chunk, which casts the vote
 			s.chunks = append(s.chunks, chunk{part: command.Part{Tables: s.part.Tables}})
 		}
 		return nil, nil
 	case vote.Yes() && s.take(vote):
-		return nil, nil // s goes on with what is left
+		return nil, nil // s now holds the remaining work
 	}
 	if vote.Refusal != nil && vote.Refusal.Reason == command.Expired {
 		return nil, &Unanswered{Partition: s.partition, Unknown: true, Cause: errForgotten}
@@ -356,7 +355,7 @@ func asVote(p object.PartitionID, outcome any) (*command.Vote, error) {
 	switch o := outcome.(type) {
 	case *command.Vote:
 		return o, nil
-	case *command.Result: // of a replica that did not get as far as to the part
+	case *command.Result: // the replica failed before it looked at the part
 		if o.Refusal != nil || o.Err != nil {
 			return &command.Vote{Refusal: o.Refusal, Err: o.Err}, nil
 		}

@@ -14,46 +14,46 @@ import (
 	"github.com/ssmr/ssmr/partitions/attempt"
 )
 
-// resolveMost is for how long, after the caller has got its answer, participants are
-// asked what became of an attempt that could not be decided. Then it is left to their
-// leaders.
+// resolveTimeout is how long the coordinator keeps asking participants about an undecided attempt, even after the
+// caller has returned. After that, recovery on the participants' leaders takes over.
 const resolveMost = time.Minute
 
-// orderedTime is for how long one that holds locks waits for others; then it gives
-// them up, and starts over.
+// lockHolderTimeout is how long an attempt that already holds locks waits for more. After that it releases its
+// locks and restarts.
 const orderedTime = time.Second
 
-// errForgotten says that a partition does not remember what it answered.
-var errForgotten = errors.New("the partition has forgotten what it answered")
+// errOutcomeExpired means that a partition no longer remembers the outcome of a command.
+var errForgotten = errors.New("partition no longer has the outcome of the command")
 
-// transaction is one attempt under way: it does the steps of an attempt.Attempt.
+// txnCoordinator coordinates one commit attempt. It performs the I/O for the steps that an attempt.Attempt returns.
 type transaction struct {
 	c            *Client
 	id           object.TransactionID
 	owner        object.TransactionID
 	participants []object.PartitionID
-	shares       []share // in the order of participants; nil where it is recovered
-	// forget is asked before a participant is told to forget; nil: it may.
+	shares       []share // in the order of participants; nil during recovery
+	// forget reports whether the participants may forget the transaction. If it is nil, they may.
 	forget func() bool
-	ctx    context.Context // of the Prepares: the statement's
-	// atOnce says that one entry of a log has committed it: the leader of its partitions has
-	// given up the session's locks then.
+	ctx    context.Context // the statement's context, used for Prepare commands
+	// committedInOneEntry means that the transaction committed in a single log entry. The leader has then already
+	// released the session's row locks.
 	atOnce bool
-	// loaded are the ranges of its load. abandoned says that staging it has failed, so that no participant is to be prepared.
+	// bulkLoadSpans holds the key ranges of the bulk load, if there is one. abandoned means that staging the bulk
+	// load failed, so no participant may be prepared.
 	loaded    []command.Span
 	abandoned bool
 
-	mu         sync.Mutex       // guards what follows, and votes and errors of shares
-	attempt    *attempt.Attempt // nil before begin
-	decided    chan struct{}    // closed when it is committed, or released
-	stuck      chan struct{}    // closed when a participant could not be resolved for a while
-	late       *time.Timer      // gives up waiting until it is released; nil: not needed yet
+	mu         sync.Mutex       // guards the fields below, and vote and err in states
+	attempt    *attempt.Attempt // nil until begin is called
+	decided    chan struct{}    // closed once the transaction has committed, or has aborted and released its locks
+	stuck      chan struct{}    // closed if a participant's state stays unknown for too long
+	late       *time.Timer      // limits the wait for an abort to release its locks; nil until needed
 	isDecided  bool
 	isStuck    bool
 	registered bool
 }
 
-// newTransaction makes an attempt for parts, in any order.
+// newCoordinator creates the coordinator for one attempt. The parts may be in any order.
 func (c *Client) newTransaction(ctx context.Context, participants []object.PartitionID, parts []command.Share) *transaction {
 	x := &transaction{c: c, id: c.nextTransaction(), participants: participants, ctx: ctx, shares: make([]share, len(parts))}
 	for i := range parts {
@@ -66,13 +66,14 @@ func (c *Client) newTransaction(ctx context.Context, participants []object.Parti
 	return x
 }
 
-// register has the node say, when it is asked, that it is about to decide this.
+// register marks the transaction as being decided by this node, so that recovery on the partition leaders leaves it
+// alone.
 func (x *transaction) register() {
 	x.registered = true
 	x.c.undecided.Store(x.id.Sequence, struct{}{})
 }
 
-// unregister is called with mu held, or before begin.
+// unregister undoes register. The caller holds x.mu, or has not called begin yet.
 func (x *transaction) unregister() {
 	if x.registered {
 		x.registered = false
@@ -80,7 +81,7 @@ func (x *transaction) unregister() {
 	}
 }
 
-// begin starts to do what an attempt says.
+// begin starts performing the steps of a.
 func (x *transaction) begin(a *attempt.Attempt) {
 	x.decided, x.stuck = make(chan struct{}), make(chan struct{})
 	x.mu.Lock()
@@ -89,7 +90,7 @@ func (x *transaction) begin(a *attempt.Attempt) {
 	x.report(func(*attempt.Attempt) {})
 }
 
-// report tells the attempt what has happened, and does what follows from it.
+// report calls f under the lock to pass an event to the attempt, and then starts the resulting steps.
 func (x *transaction) report(f func(*attempt.Attempt)) {
 	var room [8]attempt.Step
 	x.mu.Lock()
@@ -115,7 +116,7 @@ func (x *transaction) report(f func(*attempt.Attempt)) {
 	}
 }
 
-// perform begins a step. It does not wait.
+// perform starts a step without blocking.
 func (x *transaction) perform(s attempt.Step) {
 	p := s.Partition
 	switch s.Kind {
@@ -139,7 +140,7 @@ func (x *transaction) perform(s attempt.Step) {
 	}
 }
 
-// concluded is called by a concluder.
+// finalized is called by a txnFinalizer after partition p has executed the commit or abort.
 func (x *transaction) concluded(p object.PartitionID) {
 	x.report(func(a *attempt.Attempt) { a.Concluded(p) })
 }
@@ -174,7 +175,7 @@ func (x *transaction) prepare(p object.PartitionID, wait bool) {
 		}
 		patience := time.Duration(0)
 		if wait && p != x.participants[0] {
-			patience = orderedTime // it holds locks, which a session may wait for that it waits for
+			patience = orderedTime // avoid a deadlock with a session that waits for this attempt's locks
 		}
 		outcome, err := x.c.sendWaiting(x.ctx, p, patience, &command.Prepare{
 			Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Grant: s.grant,
@@ -199,7 +200,7 @@ func (x *transaction) prepare(p object.PartitionID, wait bool) {
 			return
 		case !vote.Yes():
 			if vote.Refusal != nil && vote.Refusal.Reason == command.Outdated {
-				no = attempt.NoHolding // its leader may have staged a part of it
+				no = attempt.NoHolding // the leader may have staged part of it
 			}
 			x.voted(p, no, vote, nil)
 			return
@@ -213,7 +214,7 @@ func (x *transaction) prepare(p object.PartitionID, wait bool) {
 	}
 }
 
-// assumed is what Writes would have answered, for planted.MissingPrepare.
+// fakeResults invents successful results for a part's Writes. Only the injected bug planted.MissingPrepare uses it.
 func assumed(part *command.Part) []*command.Result {
 	list := make([]*command.Result, len(part.Writes))
 	for i, w := range part.Writes {
@@ -222,8 +223,7 @@ func assumed(part *command.Part) []*command.Result {
 	return list
 }
 
-// certain reports whether an error says that the command was not executed and will
-// not be.
+// knownNotExecuted reports whether err guarantees that the command was not executed and never will be.
 func certain(err error) bool {
 	var u *Unanswered
 	if errors.As(err, &u) {
@@ -248,7 +248,7 @@ func (x *transaction) lost(p object.PartitionID, err error) {
 	})
 }
 
-// resolve asks a participant what became of the transaction until it says so.
+// resolve asks a participant for the transaction's state, and retries until it responds or resolveTimeout passes.
 func (x *transaction) resolve(p object.PartitionID) {
 	ctx, cancel := context.WithTimeout(x.c.closingContext, resolveMost)
 	defer cancel()
@@ -257,7 +257,7 @@ func (x *transaction) resolve(p object.PartitionID) {
 	for {
 		outcome, err := x.c.Execute(ctx, p, &command.Resolve{Transaction: x.id})
 		if resolution, ok := outcome.(*command.Resolution); ok && err == nil {
-			if resolution.State == command.TransactionAborted { // it may have more locks than one entry gives up
+			if resolution.State == command.TransactionAborted { // it may hold more locks than one log entry can release
 				x.c.concluder(p).add(concluding{id: x.id})
 			}
 			x.report(func(a *attempt.Attempt) { a.Resolved(p, resolution.State) })
@@ -266,7 +266,7 @@ func (x *transaction) resolve(p object.PartitionID) {
 		if ctx.Err() != nil {
 			x.giveUp()
 			x.mu.Lock()
-			x.unregister() // others may decide from now on
+			x.unregister() // recovery may decide the transaction from now on
 			x.mu.Unlock()
 			return
 		}
@@ -277,7 +277,7 @@ func (x *transaction) resolve(p object.PartitionID) {
 	}
 }
 
-// giveUp lets the caller go without a decision, or before all is released.
+// giveUp unblocks await even though the transaction is undecided or still holds locks.
 func (x *transaction) giveUp() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -287,9 +287,9 @@ func (x *transaction) giveUp() {
 	}
 }
 
-// await waits for the decision, and, where that is against it and the statement has not been ended, for a while until
-// nothing of it is held any more. Then it gives the votes in the order of the parts; an
-// error says that there are none.
+// await waits for the decision and returns the votes in the order of the parts. After an abort it also waits a
+// limited time for the locks to be released, unless the statement was canceled. An error means that the votes are
+// not available.
 func (x *transaction) await(ctx context.Context) ([]*command.Vote, error) {
 	select {
 	case <-x.decided:
@@ -326,8 +326,8 @@ func (x *transaction) await(ctx context.Context) ([]*command.Vote, error) {
 	return nil, err
 }
 
-// votes lists the votes in the order of the parts, with Aborted where there is none;
-// failure is what missing says of the first of these. mu is held.
+// votes returns the votes in the order of the parts. A missing vote is replaced by a command.Aborted rejection.
+// failure is the first error that missing returns for such a participant. The caller holds x.mu.
 func (x *transaction) votes(missing func(*share) error) (votes []*command.Vote, failure error) {
 	votes = make([]*command.Vote, len(x.shares))
 	for i := range x.shares {
@@ -344,7 +344,7 @@ func (x *transaction) votes(missing func(*share) error) (votes []*command.Vote, 
 	return votes, failure
 }
 
-// final reports whether a vote is one that another attempt does not change.
+// hasFinalFailure reports whether any vote is an error or conflict that a retry would not fix.
 func final(votes []*command.Vote) bool {
 	for _, v := range votes {
 		if v.Err != nil || v.Conflict != nil && v.Refusal == nil {
@@ -354,7 +354,8 @@ func final(votes []*command.Vote) bool {
 	return false
 }
 
-// harmless is the error of a participant of a transaction that was not committed.
+// notCommittedError converts a participant's error into one that reports no effect. It is used once the transaction
+// is known to have aborted.
 func (x *transaction) harmless(ctx context.Context, p object.PartitionID, err error) error {
 	if ctx.Err() != nil {
 		return x.c.notExecuted(ctx, p)
@@ -362,9 +363,9 @@ func (x *transaction) harmless(ctx context.Context, p object.PartitionID, err er
 	return harmless(err)
 }
 
-// errResultLost is the error of a transaction that was committed, of which a part's
-// answer was lost with its partition's leader, and does not come any more.
+// errResultLost returns the error for a committed transaction whose result from one partition was lost together
+// with that partition's leader.
 func errResultLost(p object.PartitionID, cause error) error {
 	return errors.Join(pgerror.New(pgerror.StatementCompletionUnknown,
-		"the transaction was committed; what it returned in partition %d is lost", p), cause)
+		"transaction was committed, but its result from partition %d was lost", p), cause)
 }

@@ -7,9 +7,12 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Transfer has groups go to another partition in one entry of the log that both share: their rows are not sent, and are never on their way. The
-// answer is that to the Depart, without rows. It is nil where the partitions share no log, where locks are met, and where nobody knows any more whether
-// it was done: a Depart and its Arrive, one after the other, are right in any case.
+// MoveInOneEntry moves placement groups to another partition of the same Raft group in a single log entry. Their
+// rows are not sent over the network and are never in transit. It returns the outcome of depart, without rows.
+//
+// The result is nil if the partitions are in different Raft groups, if the move hits a lock, or if its outcome is
+// no longer known. In all those cases the caller can safely fall back to a command.Depart followed by a
+// command.Arrive.
 func (c *Client) Transfer(ctx context.Context, from object.PartitionID, depart *command.Depart) (*command.Departed, error) {
 	both := []object.PartitionID{from, depart.To}
 	if len(depart.Spans) == 0 || depart.To == 0 || !c.together(both) {

@@ -10,29 +10,28 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A node that is stopped, or whose network swallows what is sent, leaves calls
-// hanging although another leader has been elected long ago. While calls to a node
-// are under way it is pinged; where it does not answer, they are given up, and new
-// ones fail at once until it does.
+// If a node is frozen or its network drops packets, RPCs to it hang long after another leader has been elected. The
+// client therefore pings a node while RPCs to it are in flight. If a ping times out, those RPCs are canceled, and
+// new ones fail immediately until the node responds again.
 const (
 	pingEvery   = 500 * time.Millisecond
 	pingTimeout = 2 * time.Second
-	// watchIdle is for how long a node is watched after the last call.
+	// monitorIdleTimeout is how long a node is monitored after the last RPC to it.
 	watchIdle = 10 * time.Second
 )
 
-// watch looks after the calls to one node.
+// peerMonitor pings one node and cancels the RPCs to it if it stops responding.
 type watch struct {
 	c    *Client
 	node object.NodeID
 
-	mu      sync.Mutex // guards what follows
-	calls   int        // under way
-	last    time.Time  // when the last call began or ended
-	running bool       // a goroutine pings
-	suspect bool       // the node did not answer the last ping
+	mu      sync.Mutex // guards the fields below
+	calls   int        // number of RPCs in flight
+	last    time.Time  // when an RPC last started or ended
+	running bool       // the ping goroutine is running
+	suspect bool       // the last ping timed out
 	alive   context.Context
-	abandon context.CancelFunc // ends alive, and with it the calls under way
+	abandon context.CancelFunc // cancels alive, and with it all in-flight RPCs
 }
 
 func (c *Client) watch(node object.NodeID) *watch {
@@ -52,10 +51,10 @@ func (c *Client) watch(node object.NodeID) *watch {
 	return w
 }
 
-// call is Network.Call that does not outlast the node's life. An error is
-// cluster.ErrInterrupted where the node may have acted on the call.
+// call is like Network.Call, but fails if the node stops responding to pings. The error is cluster.ErrInterrupted
+// if the node may have executed the request.
 func (c *Client) call(ctx context.Context, node object.NodeID, method uint16, request []byte) ([]byte, error) {
-	if err := ctx.Err(); err != nil { // the request may not have been encoded to its end
+	if err := ctx.Err(); err != nil { // encoding stops early if ctx ends, so request may be incomplete
 		return nil, err
 	}
 	if node == "" {
@@ -102,7 +101,7 @@ func (w *watch) leave() {
 	w.last = time.Now()
 }
 
-// run pings the node as long as it is called.
+// run pings the node until the monitor has been idle for monitorIdleTimeout or the client is closed.
 func (w *watch) run() {
 	ticker := time.NewTicker(pingEvery)
 	defer ticker.Stop()
@@ -130,8 +129,8 @@ func (w *watch) run() {
 	}
 }
 
-// ping reports whether the node answers, or its network says that it is down: then
-// calls fail by themselves.
+// ping returns false only if the ping times out. A network error counts as a response, because RPCs then fail on
+// their own instead of hanging.
 func (w *watch) ping() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), pingTimeout)
 	defer cancel()
@@ -146,9 +145,9 @@ func (w *watch) note(answers bool) {
 	defer w.mu.Unlock()
 	if w.suspect == answers {
 		if answers {
-			w.c.cfg.Logger.Debug("node answers again", "peer", w.node)
+			w.c.cfg.Logger.Debug("node is responding again", "peer", w.node)
 		} else {
-			w.c.cfg.Logger.Debug("node does not answer: calls to it are given up", "peer", w.node, "calls", w.calls)
+			w.c.cfg.Logger.Debug("node is not responding; canceling calls to it", "peer", w.node, "calls", w.calls)
 		}
 	}
 	if w.suspect = !answers; w.suspect {

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// parser takes a call of this package apart. After the first error it returns zero
-// values; err tells at the end.
+// wireDecoder decodes this package's RPC messages. After the first error its methods return zero values. Call err
+// at the end to check for errors.
 type parser struct {
 	b   []byte
 	bad bool

@@ -10,22 +10,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// insistFirst and insistMost are for how long a command is asked after between two
-// Withdraws.
+// minCancelInterval and maxCancelInterval bound how long the client waits for a command's outcome before it repeats
+// the cancellation.
 const (
 	insistFirst = 50 * time.Millisecond
 	insistMost  = 500 * time.Millisecond
 )
 
-// insist finds out what became of a command whose caller's context has ended: where
-// it waits for locks it is withdrawn, otherwise its answer is fetched, which is the
-// first one that was given, however often it is asked for. It takes as long as the Grace
-// at most; then unanswered, the error so far, is the answer.
+// resolveAmbiguous determines the outcome of a command after the caller's context has ended. If the command is
+// waiting for locks, it is canceled. Otherwise it is resent, which returns its original outcome. If the outcome is
+// still unknown after ClientConfig.GracePeriod, resolveAmbiguous returns the original error, unanswered.
 func (c *Client) insist(ctx context.Context, r *route, k *call, unanswered error) (any, error) {
 	switch k.body.(type) {
 	case *command.Write, *command.Prepare:
 	case *command.Conclude, *command.Resolve, *command.Withdraw, *command.Settle, *command.RaiseFloor, *command.BuildIndex, *command.Discard:
-		return nil, unanswered // they do not wait
+		return nil, unanswered // these commands never wait for locks
 	default:
 		c.withdrawLater(k)
 		return nil, unanswered
@@ -52,8 +51,8 @@ func (c *Client) insist(ctx context.Context, r *route, k *call, unanswered error
 	}
 }
 
-// withdraw takes a command out of the queue, whenever it gets there, until ctx ends. One that is evaluated
-// or staged meanwhile goes on.
+// cancelIfQueued repeatedly tries to remove a command from the lock queue, until ctx ends. It does not affect a
+// command that is being evaluated or staged.
 func (c *Client) withdraw(ctx context.Context, p object.PartitionID, id object.CommandID) {
 	for ctx.Err() == nil {
 		_, _ = c.send(ctx, p, &command.Withdraw{Command: id, Waiting: true})
@@ -64,8 +63,8 @@ func (c *Client) withdraw(ctx context.Context, p object.PartitionID, id object.C
 	}
 }
 
-// withdrawLater takes a command that is idempotent out of the queue, in the
-// background: it will be sent again with another id.
+// cancelAsync removes an idempotent command from the lock queue in the background. The caller will resend the
+// command with a new ID.
 func (c *Client) withdrawLater(k *call) {
 	body := &command.Withdraw{Command: k.id}
 	p := k.p
@@ -81,8 +80,8 @@ func withdrawn(outcome any) bool {
 	return refusal != nil && refusal.Reason == command.Withdrawn
 }
 
-// notExecuted is the error of a call whose context has ended, and that had and will
-// have no effect: 55P03 where that is the cause, else 40001.
+// notExecuted returns the error for a call whose context ended and that is guaranteed to have no effect. The
+// SQLSTATE is 55P03 if a lock timeout ended the context, and 40001 otherwise.
 func (c *Client) notExecuted(ctx context.Context, p object.PartitionID) error {
 	cause := context.Cause(ctx)
 	if e := pgerror.As(cause); e != nil && e.Code == pgerror.LockNotAvailable {

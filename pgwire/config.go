@@ -12,49 +12,51 @@ import (
 )
 
 const (
-	// MaxNumber is one more than the highest Config.Number.
+	// NodeNumberLimit is the exclusive upper limit of Config.NodeNumber.
 	MaxNumber = 1 << 7
-	// pidsOfNode is how many process ids a node has.
+	// pidsPerNode is the size of each node's range of backend process IDs.
 	pidsOfNode = 1 << 31 / MaxNumber
 )
 
-// NodeOf returns the Number of the node that has a session with this process id.
+// NodeOfPID returns the NodeNumber of the node that owns a backend process ID.
 func NodeOf(pid uint32) uint32 { return pid / pidsOfNode }
 
-// Config bounds what clients can ask for. Zero values mean the defaults.
+// Config configures a Server. Zero values select the defaults.
 type Config struct {
-	// Number tells the node from others, below MaxNumber. So do the process ids of its sessions.
+	// NodeNumber identifies this node within the cluster and must be less than NodeNumberLimit. It is part of every
+	// backend process ID, which makes the IDs unique across nodes.
 	Number uint32
-	// MaxConnections bounds the clients that are served at a time; one more is
-	// told 53300. Default 1000.
+	// MaxConnections limits the number of concurrent sessions. Further clients get SQLSTATE 53300. Default: 1000.
 	MaxConnections int
-	// ReservedConnections is how many more there can be of clients that the backend lets in then: superusers (session.Startup).
+	// ReservedConnections is the number of extra connections beyond MaxConnections that are reserved for
+	// superusers. The backend enforces that restriction (see session.Startup.Reserved).
 	ReservedConnections int
-	// MaxMessageBytes bounds one message of a client. Default 64 MiB.
+	// MaxMessageBytes limits the size of a client message. Default: 64 MiB.
 	MaxMessageBytes int
-	// StartupTimeout bounds the time from the connection to the end of its
-	// start-up. Default 10 s.
+	// StartupTimeout limits the time from accepting a connection to the end of authentication. Default: 10 s.
 	StartupTimeout time.Duration
-	// Memory is what clients' messages, statements and results take from; nil: no bound.
+	// Memory is the budget that clients' messages, statements and results are charged to. nil means unlimited.
 	Memory *memory.Budget
-	// Turns are taken by clients that send much without waiting for answers; nil: by none.
+	// TimeSlices schedules clients that pipeline many messages without waiting for responses. nil disables this
+	// scheduling.
 	Turns *turns.Turns
-	// Access says who may enter; nil: everybody, without any proof.
+	// Access supplies the authentication rules and password secrets. If it is nil, every client is admitted without
+	// authentication.
 	Access Access
-	// TLS makes the configuration of TLS for a new connection; nil: it is not offered.
+	// TLS returns the TLS configuration for a new connection. If it is nil, TLS is not offered.
 	TLS    func() *tls.Config
-	Logger *slog.Logger // nil: discarded
-	// Audit is told of those who enter, and who are refused. nil: Logger is told of the latter.
+	Logger *slog.Logger // nil discards log output
+	// Audit logs successful and rejected logins. If it is nil, rejected logins go to Logger.
 	Audit  *slog.Logger
 	Events Events
 }
 
-// Events are told what happens. Any may be nil; they must not block.
+// Events holds optional callbacks for connection events. They must not block.
 type Events struct {
 	Connected    func()
 	Disconnected func()
-	Refused      func() // for want of a free connection
-	Cancelled    func() // a cancel request that met a running statement
+	Refused      func() // a client was rejected because no connection slot was free
+	Cancelled    func() // a cancel request interrupted a running statement
 }
 
 const (
@@ -74,7 +76,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.MaxMessageBytes = defaultMaxMessageBytes
 	}
 	if c.MaxMessageBytes < maxStartupBytes {
-		return c, errors.New("pgwire: MaxMessageBytes is smaller than a start-up packet")
+		return c, errors.New("pgwire: MaxMessageBytes is smaller than a startup packet")
 	}
 	if c.StartupTimeout == 0 {
 		c.StartupTimeout = defaultStartupTimeout

@@ -21,44 +21,42 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// conn is one client's connection. One goroutine serves it; only cancelRunning,
-// endIfLost, terminate and wake are called by others.
+// conn is a client connection. One goroutine serves it. Other goroutines may call only cancelRunning,
+// needsDisconnectCheck, cancelIfDisconnected, terminate, wake and wakeIdle.
 type conn struct {
 	srv         *Server
 	net         net.Conn
-	socket      net.Conn          // beneath TLS
-	certificate *x509.Certificate // that the client was shown; nil without TLS
+	socket      net.Conn          // the raw connection underneath TLS
+	certificate *x509.Certificate // the server certificate presented to the client; nil without TLS
 	log         *slog.Logger
 	r           *reader
 	w           writer
 	session     session.Session
 	pid         uint32
-	reserved    bool // it has one of the places for superusers
+	reserved    bool // uses a connection slot that is reserved for superusers
 	secret      uint32
-	memory      *memory.Account           // of all that is done for the client
-	tell        func(notify.Notification) // sends one; nil until it is needed
+	memory      *memory.Account           // charged for all work on behalf of this client
+	tell        func(notify.Notification) // sends a NotificationResponse; created on first use
 
-	// skipping says that an error was met in the extended protocol: messages are
-	// discarded until Sync.
+	// skipping is true after an error in the extended query protocol. Messages are then discarded until Sync.
 	skipping bool
-	// idle says that the client was told ReadyForQuery last, and has sent
-	// nothing since.
+	// idle is true from sending ReadyForQuery until the wait for the next message starts.
 	idle  bool
-	rows  rows  // the sink of the statement that runs
-	input input // of the Bind that is read
-	// broken is why no message can be read any more; nil: they can.
+	rows  rows  // result sink of the running statement
+	input input // accounts for decoding the current Bind's parameters
+	// fatalErr is the error that will close the connection at the next read, or nil if the connection is usable.
 	broken error
 
-	// reported are the parameters as the client knows them; changed are those that
-	// it has to be told of before the next ReadyForQuery.
+	// reported holds the parameter values last sent to the client. changed holds the updates to send before the
+	// next ReadyForQuery.
 	reported map[string]string
 	changed  []parameter
 
-	ctx     context.Context // of the statement that runs
-	mu      sync.Mutex      // guards what follows
+	ctx     context.Context // context of the running statement
+	mu      sync.Mutex      // guards the fields below
 	cancel  context.CancelCauseFunc
 	running bool
-	lost    bool // the client has left: what it has sent before is not begun
+	lost    bool // the client has disconnected; its buffered statements are not started
 	interrupts
 }
 
@@ -72,9 +70,8 @@ func newConn(s *Server, nc net.Conn) *conn {
 	return c
 }
 
-// flushingReader writes what has gathered before it waits for the client, so
-// that a client that waits for an answer gets it, and a client that pipelines is
-// answered in few writes.
+// flushingReader flushes buffered output before each read from the client. A client that waits for a response
+// therefore gets it, and a pipelining client is served with few writes.
 type flushingReader struct{ c *conn }
 
 func (f flushingReader) Read(p []byte) (int, error) {
@@ -94,7 +91,8 @@ func (f flushingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin starts a time in which a cancel request is heard, and returns its context.
+// beginCancellable marks the connection as running, so that cancel requests take effect, and returns the context to
+// run in.
 func (c *conn) begin() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,7 +113,7 @@ func (c *conn) end() {
 	c.running = false
 }
 
-// cancelRunning cancels the statement that runs. It reports whether there was one.
+// cancelRunning cancels the running statement and reports whether there was one.
 func (c *conn) cancelRunning(cause error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,14 +123,14 @@ func (c *conn) cancelRunning(cause error) bool {
 	return c.running
 }
 
-// isWatched reports whether a statement runs whose client is not known to have left.
+// needsDisconnectCheck reports whether a statement is running and its client is not known to have disconnected.
 func (c *conn) isWatched() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running && !c.lost
 }
 
-// endIfLost cancels the statement that runs when its client has left.
+// cancelIfDisconnected cancels the running statement if the client has closed the connection.
 func (c *conn) endIfLost() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,23 +140,23 @@ func (c *conn) endIfLost() {
 	}
 }
 
-// wake ends the wait for the client's next message.
+// wake interrupts a blocked read by expiring the read deadline.
 func (c *conn) wake() { _ = c.net.SetReadDeadline(time.Now()) }
 
 // Notice sends a notice to the client.
 func (c *conn) Notice(n session.Notice) { c.w.sendNotice(n) }
 
-// parameter is a reported run-time parameter.
+// reportedParameter is a run-time parameter whose value is sent to the client in ParameterStatus.
 type parameter struct{ name, value string }
 
-// ParameterStatus notes a parameter's new value. The client hears of it before
-// the next ReadyForQuery, and only if it is not what it knows already.
+// ParameterStatus records a parameter's new value. It is sent before the next ReadyForQuery, unless the client
+// already has that value.
 func (c *conn) ParameterStatus(name, value string) {
 	c.changed = slices.DeleteFunc(c.changed, func(p parameter) bool { return p.name == name })
 	c.changed = append(c.changed, parameter{name, value})
 }
 
-// ready ends an exchange: the client hears of changed parameters, and may go on.
+// sendReadyForQuery queues changed parameters and pending notifications, followed by ReadyForQuery.
 func (c *conn) ready() {
 	if c.broken != nil {
 		return
@@ -175,8 +173,7 @@ func (c *conn) ready() {
 	c.idle = true
 }
 
-// next waits for the client's next message; for one that is idle no longer than
-// its session allows.
+// nextMessage waits for the client's next message. If the client is idle, the session's idle timeout applies.
 func (c *conn) next() (pgproto3.FrontendMessage, error) {
 	if c.broken != nil {
 		return nil, c.broken
@@ -197,8 +194,8 @@ func (c *conn) next() (pgproto3.FrontendMessage, error) {
 	return c.r.next(c.srv.base)
 }
 
-// expect bounds the time that the client's next bytes may take; 0: no bound. A
-// server that is shutting down waits for nothing.
+// setReadTimeout sets the read deadline to limit from now; 0 clears it. If the server is shutting down, the
+// deadline expires immediately.
 func (c *conn) expect(limit time.Duration) {
 	var until time.Time
 	if limit > 0 {
@@ -210,10 +207,11 @@ func (c *conn) expect(limit time.Duration) {
 	}
 }
 
-// caught, deferred, has a panic end the connection, and not the process.
+// recoverPanic must be deferred. It logs a panic and reports it to the client, so that only this connection ends
+// rather than the whole process.
 func (c *conn) caught() {
 	if p := recover(); p != nil {
-		c.log.Error("serving a client panicked", "panic", p, "stack", string(debug.Stack()))
+		c.log.Error("panic while serving client", "panic", p, "stack", string(debug.Stack()))
 		c.fatal(pgerror.Logged())
 	}
 }
@@ -245,7 +243,7 @@ func (c *conn) run() {
 	}
 }
 
-// handle serves one message.
+// handle processes one client message.
 func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 	if _, ok := msg.(*pgproto3.Sync); ok {
 		c.sync(ctx, c.skipping)
@@ -274,8 +272,8 @@ func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 	case *pgproto3.Flush:
 		err = c.w.flush()
 	default:
-		// CopyData, CopyDone and CopyFail outside of COPY: left over from a copy
-		// that failed. PostgreSQL ignores them, and so must we.
+		// CopyData, CopyDone and CopyFail outside of COPY are left over from a failed COPY. PostgreSQL ignores
+		// them, and so must we.
 	}
 	if err != nil {
 		c.report(err)
@@ -283,7 +281,8 @@ func (c *conn) handle(ctx context.Context, msg pgproto3.FrontendMessage) {
 	}
 }
 
-// skipped answers a message that is not served.
+// handleSkipped reports the error for a message that the reader had to skip, as if executing the message had
+// failed.
 func (c *conn) skipped(err *errSkipped) {
 	if c.skipping {
 		return
@@ -297,7 +296,8 @@ func (c *conn) skipped(err *errSkipped) {
 	c.skipping = true
 }
 
-// ended says why a connection ends, to the client where it can still hear it.
+// reportFatalReadError sends the client a FATAL error if the read failed because of a protocol error, a timeout or
+// a shutdown.
 func (c *conn) ended(err error) {
 	if e := pgerror.As(err); e != nil {
 		c.fatal(e)

@@ -12,11 +12,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// errOutOfSync ends a connection whose client has sent something else than COPY's data, as
-// PostgreSQL does.
+// errOutOfSync closes the connection if the client sends an unexpected message during COPY, as PostgreSQL does.
 var errOutOfSync = pgerror.New(pgerror.ProtocolViolation, "terminating connection because protocol synchronization was lost")
 
-// copyFormats are the formats of COPY's columns.
+// copyFormats returns the format codes for CopyInResponse and CopyOutResponse.
 func copyFormats(columns int, binary bool) (overall byte, formats []uint16) {
 	formats = make([]uint16, columns)
 	if binary {
@@ -28,21 +27,21 @@ func copyFormats(columns int, binary bool) (overall byte, formats []uint16) {
 	return overall, formats
 }
 
-// CopyIn asks the client for data: part of session.Copier.
+// CopyIn implements session.Copier. It sends CopyInResponse.
 func (c *conn) CopyIn(columns int, binary bool) error {
 	overall, formats := copyFormats(columns, binary)
 	c.w.send(&pgproto3.CopyInResponse{OverallFormat: overall, ColumnFormatCodes: formats})
 	return c.w.flush()
 }
 
-// CopyOut says that data follows: part of session.Copier.
+// CopyOut implements session.Copier. It queues CopyOutResponse.
 func (c *conn) CopyOut(columns int, binary bool) error {
 	overall, formats := copyFormats(columns, binary)
 	c.w.send(&pgproto3.CopyOutResponse{OverallFormat: overall, ColumnFormatCodes: formats})
 	return c.w.err
 }
 
-// WriteCopy queues a message of data, and writes when enough has gathered: part of session.Copier.
+// WriteCopy implements session.Copier. It queues a CopyData message and flushes if the buffer is full.
 func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte) error {
 	if least > keptOutputBytes {
 		if least > maxOutputMessage {
@@ -64,13 +63,14 @@ func (c *conn) WriteCopy(ctx context.Context, least int64, f func([]byte) []byte
 	return c.w.flushFull()
 }
 
-// CopyDone ends the data: part of session.Copier.
+// CopyDone implements session.Copier. It queues a CopyDone message.
 func (c *conn) CopyDone() error {
 	c.w.empty('c')
 	return c.w.err
 }
 
-// ReadCopy returns what the client sends next: part of session.Copier.
+// ReadCopy implements session.Copier. It returns the payload of the next CopyData message, or io.EOF after
+// CopyDone.
 func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 	for {
 		msg, err := c.copyMessage(ctx)
@@ -84,7 +84,7 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 			return nil, io.EOF
 		case *pgproto3.CopyFail:
 			return nil, pgerror.New(pgerror.QueryCanceled, "COPY from stdin failed: %s", m.Message)
-		case *pgproto3.Flush, *pgproto3.Sync: // some clients send them with Execute
+		case *pgproto3.Flush, *pgproto3.Sync: // some clients send these right after Execute
 		default:
 			c.broken = errOutOfSync
 			return nil, pgerror.New(pgerror.ProtocolViolation, "unexpected message type 0x%02X during COPY from stdin", c.r.head[0])
@@ -92,11 +92,13 @@ func (c *conn) ReadCopy(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// restOfMessage is how long a client may take for the rest of a message when its COPY has been ended.
+// partialMessageTimeout is how long a client may take to finish sending a message after its COPY has been
+// cancelled.
 const restOfMessage = 10 * time.Second
 
-// copyMessage waits for a message until ctx ends, and no longer than an idle client may take. One that has
-// begun is read to its end, since the connection cannot go on in its middle.
+// nextCopyMessage waits for a message during COPY, until ctx is done or the session's idle timeout expires. A
+// partly received message is read to its end even after cancellation, because the connection cannot resume in the
+// middle of a message.
 func (c *conn) copyMessage(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -134,7 +136,7 @@ func (c *conn) copyMessage(ctx context.Context) (pgproto3.FrontendMessage, error
 	return nil, err
 }
 
-// whenOver calls f when ctx ends, unless what it returns is called before.
+// afterDone is like context.AfterFunc, except that stop waits for f to return if f has already started.
 func whenOver(ctx context.Context, f func()) (stop func()) {
 	called := make(chan struct{})
 	cancel := context.AfterFunc(ctx, func() { f(); close(called) })
@@ -145,7 +147,8 @@ func whenOver(ctx context.Context, f func()) (stop func()) {
 	}
 }
 
-// copied notes that a connection cannot go on behind an error.
+// checkCopyRead passes on the result of a read. It marks the connection as unusable after any error other than a
+// skipped message.
 func (c *conn) copied(msg pgproto3.FrontendMessage, err error) (pgproto3.FrontendMessage, error) {
 	var skipped *errSkipped
 	if err != nil && !errors.As(err, &skipped) {

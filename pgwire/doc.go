@@ -1,35 +1,31 @@
-// Package pgwire speaks version 3 of the PostgreSQL protocol with clients.
+// Package pgwire implements the server side of the PostgreSQL wire protocol, version 3.
 //
-// It turns bytes into messages and messages into calls of a session.Session; it
-// knows nothing of SQL. Messages are defined by pgproto3; reading and writing are
-// done here, because a message's size is bounded before memory is taken for it,
-// and because rows go straight from values to the output buffer.
+// It decodes client messages and turns them into calls on a session.Session; it knows nothing about SQL. The
+// message types come from pgproto3, but this package does its own reading and writing. That lets it check a
+// message's size before allocating memory, and encode rows directly into the output buffer.
 //
 //	srv, err := pgwire.New(pgwire.Config{MaxConnections: 100}, backend)
 //	go srv.Serve(listener)
 //	...
-//	srv.Shutdown(ctx) // drains: running statements finish until ctx ends
+//	srv.Shutdown(ctx) // running statements may finish until ctx is done
 //
 // # State machine
 //
-// One goroutine serves one connection. After an error in the extended protocol
-// everything is discarded until Sync, and each Sync is answered by exactly one
-// ReadyForQuery. A frame whose content is malformed costs an error; a frame that
-// cannot be understood as one ends the connection, because the place in the
-// stream is lost.
+// Each connection is served by one goroutine. After an error in the extended query protocol, all messages are
+// discarded until Sync. Each Sync gets exactly one ReadyForQuery. A message with a malformed body causes an error
+// response. An invalid message type or length closes the connection, because the message boundaries are then lost.
 //
-// The session is told with each Execute whether a Sync is known to follow, so that a
-// lone statement needs no transaction. That is known where the Sync has arrived with
-// it; where nothing has, it is waited for, for a millisecond.
+// Each Execute informs the session whether a Sync is known to follow, so that a lone statement can run without an
+// implicit transaction. If no further input has arrived yet, the connection waits up to a millisecond for it.
 //
-// A client that is silent for longer than its session allows (session.IdleLimit) is
-// told so, and its connection ends.
+// A client that stays idle for longer than its session allows (Session.IdleLimit) gets a FATAL error and is
+// disconnected.
 //
-// # Flow
+// # Flow control
 //
-// Output is buffered, and written when the buffer is full and before the
-// connection waits for its client: whoever waits for an answer gets it, and whoever
-// pipelines is answered in few writes. A write blocks while the client does not
-// read: that holds up the client's own statement and nothing else. A client that sends so fast
-// that the server never waits for it takes turns with others like it (internal/turns).
+// Output is buffered. It is flushed when the buffer is full and before the connection waits for input. A client
+// that waits for a response therefore always gets it, and a pipelining client is served with few writes.
+//
+// A write blocks while the client is not reading, which stalls only that client's statement. A client that sends so
+// fast that the server never waits for it shares the CPU with similar clients in time slices (see internal/turns).
 package pgwire

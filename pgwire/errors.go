@@ -10,15 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// Causes of a cancelled statement. The session sees them by context.Cause.
+// Reasons for cancelling a statement. The session obtains them from context.Cause.
 var (
 	errCancelRequest = pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 	errClientLost    = pgerror.New(pgerror.ConnectionFailure, "connection to client lost")
 	errShutdown      = pgerror.New(pgerror.AdminShutdown, "terminating connection due to administrator command")
 )
 
-// clientError turns an error into what the client sees. An error without a
-// SQLSTATE is internal: its text goes to the log only.
+// clientError converts err to the error that is sent to the client. An error without a SQLSTATE is internal, so its
+// text is only logged.
 func (c *conn) clientError(err error) *pgerror.Error {
 	if e := pgerror.As(err); e != nil {
 		return e
@@ -30,7 +30,7 @@ func (c *conn) clientError(err error) *pgerror.Error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return errCancelRequest
 	}
-	if c.w.err != nil { // the client is gone; nobody hears this
+	if c.w.err != nil { // the client is gone, so this error is never delivered
 		return errShutdown
 	}
 	c.log.Error("statement failed with an internal error", "error", err)

@@ -38,7 +38,7 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 			return err
 		}
 	}
-	c.input.memory.Release() // the portal counts what it keeps
+	c.input.memory.Release() // the portal accounts for the values that it keeps
 	if err := c.session.Bind(ctx, m.DestinationPortal, m.PreparedStatement, params, m.ResultFormatCodes); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 	return nil
 }
 
-// parameters decodes the parameters of a Bind.
+// decodeParameters decodes the parameter values of a Bind message.
 func (c *conn) parameters(ctx context.Context, m *pgproto3.Bind, types []datum.Type) ([]datum.Datum, error) {
 	if n := len(m.ParameterFormatCodes); n > 1 && n != len(m.Parameters) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "bind message has %d parameter formats but %d parameters", n, len(m.Parameters))
@@ -138,12 +138,12 @@ func (c *conn) execute(ctx context.Context, m *pgproto3.Execute) error {
 	return nil
 }
 
-// last reports whether the Execute that was read is known to be the last message
-// before a Sync that does anything. A client that waits for an answer has sent
-// one, or Flush, so its bytes are here or on their way: they are given a moment.
+// isLastBeforeSync reports whether a Sync is known to follow the current Execute with no other execution in
+// between. A client that wants a response must send Sync or Flush, so if no input is buffered, it waits briefly for
+// more.
 func (c *conn) last() bool {
 	if c.session.Status() != session.Idle {
-		return false // a transaction that the client has begun does not end at Sync
+		return false // an explicit transaction does not end at Sync
 	}
 	if c.r.r.Buffered() == 0 {
 		c.expect(syncPatience)
@@ -155,8 +155,8 @@ func (c *conn) last() bool {
 
 const syncPatience = time.Millisecond
 
-// maxRows understands the row limit of Execute: a negative one, which is an
-// unsigned number here, means all rows, as 0 does.
+// maxRows converts the row limit of an Execute message. pgproto3 decodes the field as unsigned, but it is signed,
+// and a negative limit means all rows, like 0.
 func maxRows(n uint32) int64 {
 	if int32(n) < 0 {
 		return 0
@@ -177,7 +177,7 @@ func (c *conn) closeNamed(m *pgproto3.Close) error {
 	return nil
 }
 
-// sync ends an exchange; failed says that an error was met in it.
+// sync handles a Sync message. failed is true if an error occurred since the previous Sync.
 func (c *conn) sync(ctx context.Context, failed bool) {
 	c.skipping = false
 	if err := c.session.Sync(ctx, failed); err != nil {
@@ -186,7 +186,8 @@ func (c *conn) sync(ctx context.Context, failed bool) {
 	c.ready()
 }
 
-// parseText is datum.ParseText of a parameter. A long one is copied aside: the memory of its message is not used again.
+// parseText parses a parameter in text format. A large value is copied on a separate goroutine, so that the
+// statement stays cancellable during the copy. That is safe because the buffer of a large message is never reused.
 func parseText(ctx context.Context, b []byte, t datum.Type, f *datum.Format) (datum.Datum, error) {
 	if len(b) < turns.LargeBytes {
 		return datum.ParseText(string(b), t, f)

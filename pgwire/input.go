@@ -7,16 +7,16 @@ import (
 	"github.com/ssmr/ssmr/internal/memory"
 )
 
-// input is what reading the parameters of a Bind costs. Some types take many times the bytes of their message, in
-// memory and in time.
+// bindMeter accounts for the memory and CPU time spent on decoding the parameters of a Bind. For some types, both
+// are many times larger than the message size suggests.
 type input struct {
 	ctx    context.Context
 	memory memory.Hold
 	format datum.Format
-	meter  datum.Meter // the session's; nil: none
+	meter  datum.Meter // the session's meter; nil if it has none
 }
 
-// as returns a format that reads as another one does, and counts what that costs.
+// meteredFormat returns a copy of f that charges its decoding costs to this meter.
 func (in *input) as(ctx context.Context, f *datum.Format) *datum.Format {
 	in.ctx = ctx
 	if f != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// interrupts are what others want of a connection. conn.mu guards them.
+// interruptState holds the requests that other goroutines make of a connection. It is guarded by conn.mu.
 type interrupts struct {
-	terminated  *pgerror.Error // why the connection is to end
-	waits       bool           // for the client's next message
-	interrupted bool           // something is wanted
+	terminated  *pgerror.Error // the reason for terminating the connection; nil if not terminated
+	waits       bool           // the connection is blocked waiting for client input
+	interrupted bool           // a termination or notification is pending
 }
 
-// terminate ends the connection: what it executes is cancelled, and the client is told the reason.
+// terminate cancels the running statement and makes the connection close, sending reason to the client.
 func (c *conn) terminate(reason *pgerror.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -28,11 +28,11 @@ func (c *conn) terminate(reason *pgerror.Error) {
 	}
 	c.terminated = reason
 	c.cancel(reason)
-	_ = c.net.SetWriteDeadline(time.Now().Add(time.Second)) // the client may not read
+	_ = c.net.SetWriteDeadline(time.Now().Add(time.Second)) // the client may have stopped reading
 	c.interrupt()
 }
 
-// interrupt has the connection look what is wanted, before it waits for its client or at once. mu is held.
+// interrupt flags a pending request and wakes the connection if it is waiting for input. c.mu must be held.
 func (c *conn) interrupt() {
 	c.interrupted = true
 	if c.waits {
@@ -40,14 +40,15 @@ func (c *conn) interrupt() {
 	}
 }
 
-// terminationReason returns why the connection is to end; nil: it is not.
+// terminationReason returns the reason passed to terminate, or nil if terminate has not been called.
 func (c *conn) terminationReason() *pgerror.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.terminated
 }
 
-// report tells the client of an error. Where the connection is to end it hears why.
+// reportError sends an error to the client. If the connection is being terminated, the client gets the termination
+// reason instead.
 func (c *conn) report(err error) {
 	if reason := c.terminationReason(); reason != nil {
 		c.broken = reason
@@ -56,14 +57,15 @@ func (c *conn) report(err error) {
 	c.w.sendError("ERROR", c.clientError(err))
 }
 
-// wakeIdle has the client told of notifications. One that is not idle hears them when it is.
+// wakeIdle prompts the connection to deliver pending notifications. A busy connection delivers them when it next
+// becomes idle.
 func (c *conn) wakeIdle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.interrupt()
 }
 
-// notify tells the client of notifications, if it is in no transaction.
+// sendNotifications queues pending LISTEN/NOTIFY notifications, unless the session is in a transaction.
 func (c *conn) notify() {
 	l, ok := c.session.(session.Listener)
 	if !ok || c.session.Status() != session.Idle {
@@ -78,11 +80,11 @@ func (c *conn) notify() {
 	l.Notifications(c.tell)
 }
 
-// await waits until the client sends something. It fails with over where that takes longer than limit; 0: no
-// limit. A client that is idle is told of notifications.
+// awaitInput blocks until the client sends data. It returns the error over if that takes longer than limit; 0 means
+// no limit. If idle is true, it delivers notifications while it waits.
 func (c *conn) await(idle bool, limit time.Duration, over *pgerror.Error) error {
 	for {
-		if limit > 0 { // before others may set it to now
+		if limit > 0 { // must precede beginWait, or it could overwrite a wake-up
 			c.expect(limit)
 		}
 		reason, wanted := c.listen()
@@ -108,7 +110,8 @@ func (c *conn) await(idle bool, limit time.Duration, over *pgerror.Error) error 
 	}
 }
 
-// listen begins to wait for the client's next message. wanted says that somebody has interrupted before.
+// beginWait marks the connection as waiting for input. It returns the termination reason, if any, and whether an
+// interrupt was pending.
 func (c *conn) listen() (reason *pgerror.Error, wanted bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,7 +120,7 @@ func (c *conn) listen() (reason *pgerror.Error, wanted bool) {
 	return c.terminated, wanted
 }
 
-// stopListening reports whether somebody has interrupted since listen, and so ended the wait.
+// endWait clears the waiting mark and reports whether an interrupt has arrived since beginWait.
 func (c *conn) stopListening() (woken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,7 +128,8 @@ func (c *conn) stopListening() (woken bool) {
 	return c.interrupted
 }
 
-// Cancel cancels what the session with a process id executes. It reports whether there is one.
+// Cancel cancels the running statement of the session with the given process ID. It reports whether that session
+// exists.
 func (s *Server) Cancel(pid uint32) bool {
 	c := s.connection(pid)
 	if c != nil {
@@ -134,8 +138,8 @@ func (s *Server) Cancel(pid uint32) bool {
 	return c != nil
 }
 
-// Terminate ends the session with a process id; its client is told the reason, or of an administrator's command.
-// It reports whether there is one.
+// Terminate closes the session with the given process ID and reports whether it exists. The client receives reason
+// or, if reason is nil, PostgreSQL's "administrator command" error.
 func (s *Server) Terminate(pid uint32, reason *pgerror.Error) bool {
 	c := s.connection(pid)
 	if c != nil {

@@ -17,21 +17,21 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// Access knows who may enter.
+// AccessControl supplies the rules and secrets for authenticating clients.
 type Access interface {
-	// Rule returns the rule that decides about a client; nil: none does, and it is refused.
+	// Rule returns the access rule that applies to a client. If it returns nil, the client is rejected.
 	Rule(c *auth.Client) *auth.Rule
-	// Secret is what the password of a user is checked by (auth.NewSecret); empty where there
-	// is none, or it has expired. The error is for the client.
+	// Secret returns a user's SCRAM secret (see auth.NewSecret), or "" if the user has no password or it has
+	// expired. An error is sent to the client.
 	Secret(ctx context.Context, user string) (string, error)
-	// Cluster is a value that all nodes of the cluster have, and nobody else.
+	// ClusterSecret returns a secret value that all nodes of the cluster share (see auth.NewExchange).
 	Cluster() []byte
 }
 
-// maxProofBytes bounds a message before the client has proved who it is.
+// maxAuthMessageBytes limits the size of a message from a client that is not yet authenticated.
 const maxProofBytes = 10000
 
-// login has the client prove who it is, as the rule demands that fits it.
+// login authenticates the client by the method that its access rule requires.
 func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	if c.srv.cfg.Access == nil {
 		return nil
@@ -64,7 +64,7 @@ func hostOf(a net.Addr) string {
 	return host
 }
 
-// turnAway says that no rule lets the client in, or that one bars it.
+// accessRuleError returns the error for a client that matches a reject rule or, if rule is nil, no rule at all.
 func (c *conn) turnAway(who *auth.Client, rule *auth.Rule) error {
 	encryption := "no encryption"
 	if who.Encrypted {
@@ -78,8 +78,8 @@ func (c *conn) turnAway(who *auth.Client, rule *auth.Rule) error {
 		who.Address, who.User, who.Database, encryption)
 }
 
-// checkCertificate checks that the client has shown a certificate, and where the rule wants it
-// that this is the user's. Who has signed it was checked when TLS began.
+// checkCertificate checks that the client presented a certificate and, if the rule requires it, that its common
+// name is the user name. The TLS handshake has already verified the certificate chain.
 func checkCertificate(secured *tls.Conn, rule *auth.Rule, user string) error {
 	if secured == nil || len(secured.ConnectionState().VerifiedChains) == 0 {
 		return pgerror.New(pgerror.InvalidAuthorization, "connection requires a valid client certificate")
@@ -90,7 +90,7 @@ func checkCertificate(secured *tls.Conn, rule *auth.Rule, user string) error {
 	return nil
 }
 
-// askPassword has the client prove by SCRAM that it knows the user's password.
+// authenticateSCRAM verifies the user's password with a SCRAM exchange.
 func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) error {
 	secret, err := c.srv.cfg.Access.Secret(ctx, user)
 	if err != nil {
@@ -115,7 +115,7 @@ func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) 
 	if !found || len(rest) < 4 || string(mechanism) != auth.Mechanism && (own == nil || string(mechanism) != auth.MechanismBound) {
 		return pgerror.New(pgerror.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
 	}
-	if int32(binary.BigEndian.Uint32(rest)) == -1 { // the client's first message comes by itself
+	if int32(binary.BigEndian.Uint32(rest)) == -1 { // no initial response: the client sends it separately
 		c.w.send(&pgproto3.AuthenticationSASLContinue{})
 		if rest, err = c.proof(); err != nil {
 			return err
@@ -139,12 +139,11 @@ func (c *conn) askPassword(ctx context.Context, user string, secured *tls.Conn) 
 	return nil
 }
 
-// proof reads the client's next message, which has to be part of its proof. What was queued is
-// written before.
+// readSASLResponse flushes queued output and reads the client's next message, which must be a SASL response.
 func (c *conn) proof() ([]byte, error) {
 	var head [5]byte
 	if _, err := io.ReadFull(c.r.r, head[:]); err == io.EOF {
-		return nil, errFinished // the client wants to ask for the password first, as a rule
+		return nil, errFinished // clients usually disconnect here to prompt for the password
 	} else if err != nil {
 		return nil, err
 	}

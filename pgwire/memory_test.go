@@ -51,7 +51,7 @@ func TestMemoryOfMessagesAndRows(t *testing.T) {
 		{"a row that is too large", []pgproto3.FrontendMessage{&pgproto3.Query{String: "text 4000000"}, comment(0)}, 2,
 			`T[t:25:f0] E(ERROR 53200 "out of memory") ZI C(INSERT 0 1) ZI`},
 		{"a row that no message can hold", []pgproto3.FrontendMessage{&pgproto3.Query{String: "text 120000000"}, comment(0)}, 2,
-			`T[t:25:f0] E(ERROR 54000 "result row of 1200000047 bytes is larger than a message can be") ZI C(INSERT 0 1) ZI`},
+			`T[t:25:f0] E(ERROR 54000 "result row of 1200000047 bytes exceeds the maximum message size") ZI C(INSERT 0 1) ZI`},
 	} {
 		p.send(c.msgs...)
 		if got := p.until(c.ready); got != c.want {

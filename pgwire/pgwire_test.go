@@ -46,7 +46,7 @@ func TestMessages(t *testing.T) {
 		{"empty query", list{query("")}, "EmptyQueryResponse ZI"},
 		{"simple query", list{query("rows 2")}, `T[n:23:f0] D["0"] D["1"] C(SELECT 2) ZI`},
 		{"first error ends a simple query", list{query("insert; fail; insert")}, `C(INSERT 0 1) E(ERROR 22012 "division by zero") ZI`},
-		{"internal errors keep their secrets", list{query("internal")}, `E(ERROR XX000 "internal error; the server's log says more") ZI`},
+		{"internal errors keep their secrets", list{query("internal")}, `E(ERROR XX000 "internal error; see the server log for details") ZI`},
 		{"extended", list{parse("rows 1"), bind, describe, execute, sync},
 			`ParseComplete BindComplete T[n:23:f0] D["0"] C(SELECT 1) ZI`},
 		{"no rows", list{parse("insert"), bind, describe, execute, sync}, "ParseComplete BindComplete NoData C(INSERT 0 1) ZI"},

@@ -17,13 +17,13 @@ import (
 
 const (
 	readBufferBytes  = 8 << 10
-	messageHeadBytes = 5 // its type, and its length
-	// keptBodyBytes is the largest message body whose memory is kept for the next.
+	messageHeadBytes = 5 // type byte and length
+	// maxRetainedBodyBytes is the size of the largest body buffer that is reused for the next message.
 	keptBodyBytes = 64 << 10
 )
 
-// errSkipped says that a message was whole and is not served: its content was malformed, or
-// there was no memory for it. The place in the stream is kept.
+// skippedMessageError means that a message was consumed but cannot be processed, because its body is malformed or
+// there was no memory for it. The connection can continue with the next message.
 type errSkipped struct {
 	kind  byte
 	cause error
@@ -32,22 +32,22 @@ type errSkipped struct {
 func (e *errSkipped) Error() string { return e.cause.Error() }
 func (e *errSkipped) Unwrap() error { return e.cause }
 
-// reader reads messages. What it returns is valid until the next call, which lets go of it
-// before it waits: an idle client holds little.
+// messageReader reads and decodes client messages. A returned message is valid only until the next read. Large
+// buffers are released before waiting for input, so that an idle connection holds little memory.
 type reader struct {
 	r    *bufio.Reader
 	max  int
-	head [messageHeadBytes]byte // of the last message: its kind and length
+	head [messageHeadBytes]byte // type and length of the last message
 	body []byte
 	decoded
-	memory memory.Hold // of a message beyond keptBodyBytes
+	memory memory.Hold // reserved for a message larger than maxRetainedBodyBytes
 	turns  *turns.Turns
-	turn   turns.Turn // of the messages that are served without waiting for the client
-	served time.Time  // when the last of them came
-	free   int        // messages that are read before the next turn is asked for
+	turn   turns.Turn // time slice for messages that are processed back to back
+	served time.Time  // when checkTimeSlice last returned
+	free   int        // messages left to read before the next checkTimeSlice
 }
 
-// decoded is the last message of each kind.
+// decodedMessages holds one reusable struct for each message type.
 type decoded struct {
 	bind     pgproto3.Bind
 	parse    pgproto3.Parse
@@ -68,7 +68,7 @@ func newReader(r io.Reader, limit int, account *memory.Account) *reader {
 	return &reader{r: bufio.NewReaderSize(r, readBufferBytes), max: limit, memory: memory.Hold{Account: account}}
 }
 
-// drop lets go of a large message.
+// releaseLargeBuffer frees the body buffer and its memory reservation if the last message was large.
 func (r *reader) drop() {
 	if cap(r.body) > keptBodyBytes {
 		r.body, r.decoded = nil, decoded{}
@@ -76,22 +76,24 @@ func (r *reader) drop() {
 	}
 }
 
-// freeMessages are those of one statement, from Parse to Sync. A client that is not ahead of the server sends so many in one turn: to look
-// at the clock for each takes a twentieth of a point read's time.
+// uncheckedMessages is the number of messages that are read without checking the time slice, once the server has
+// caught up with the client. It covers one statement, from Parse to Sync. Reading the clock for each message would
+// cost 5% of a point read.
 const freeMessages = 5
 
-// takeTurn is called before a message that was not waited for. If the one before took longer than a turn it has waited, for
-// a disk or another node, or has taken turns itself: what comes behind it begins anew.
+// checkTimeSlice is called before processing a message that was available without waiting, and yields if the time
+// slice is used up. If the previous message took longer than a slice, it must have waited for I/O or yielded by
+// itself, so a new slice starts.
 func (r *reader) takeTurn() {
 	if time.Since(r.served) >= turns.Length {
 		r.turn = turns.Turn{}
 	}
-	_ = r.turns.Next(&r.turn) // messages take from the budget, and are refused one by one
+	_ = r.turns.Next(&r.turn) // ignore memory errors: each message is checked against the budget
 	r.served = time.Now()
 }
 
-// next reads one message. Errors are *errSkipped (tell the client and go on), a
-// *pgerror.Error (tell the client and close) or one of the connection.
+// next reads one message. After a *skippedMessageError, the caller should report the error and continue. After a
+// *pgerror.Error, it should report the error and close the connection. Any other error is an I/O error.
 func (r *reader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	r.drop()
 	if r.free > 0 {
@@ -127,14 +129,13 @@ func (r *reader) next(ctx context.Context) (pgproto3.FrontendMessage, error) {
 	return msg, nil
 }
 
-// whole reports whether the next message has arrived as a whole.
+// hasFullMessage reports whether the next message is completely buffered.
 func (r *reader) whole() bool {
 	b, _ := r.r.Peek(r.r.Buffered())
 	return len(b) >= messageHeadBytes && int64(binary.BigEndian.Uint32(b[1:]))+1 <= int64(len(b))
 }
 
-// syncFollows reports whether, of what has arrived, a Sync comes next, or behind
-// messages that execute nothing.
+// syncFollows reports whether the buffered input continues with a Sync, possibly after Close and Flush messages.
 func (r *reader) syncFollows() bool {
 	b, _ := r.r.Peek(r.r.Buffered())
 	for len(b) >= 5 {
@@ -154,7 +155,7 @@ func (r *reader) syncFollows() bool {
 	return false
 }
 
-// message returns the message that a type byte stands for; nil for none.
+// message returns the reusable struct for a message type byte, or nil if the type is unknown.
 func (r *reader) message(kind byte) pgproto3.FrontendMessage {
 	switch kind {
 	case 'B':
@@ -187,8 +188,8 @@ func (r *reader) message(kind byte) pgproto3.FrontendMessage {
 	return nil
 }
 
-// read returns the next n bytes. Where there is no memory for them they are skipped, and
-// the error is 53200.
+// read returns the next n bytes. If there is not enough memory for them, it discards them and returns SQLSTATE
+// 53200.
 func (r *reader) read(ctx context.Context, n int) ([]byte, error) {
 	if n > keptBodyBytes {
 		return r.readLarge(ctx, n)
@@ -201,8 +202,8 @@ func (r *reader) read(ctx context.Context, n int) ([]byte, error) {
 	return b, err
 }
 
-// readLarge has memory grow with the bytes that arrive, so a length that is a lie costs
-// nothing. Twice as much is taken: for growing, and for the strings that decode makes.
+// readLarge reads a large body and grows the buffer as data arrives, so that a false length cannot force a large
+// allocation. It reserves twice the buffer size, to cover growing the buffer and the strings that decode creates.
 func (r *reader) readLarge(ctx context.Context, n int) ([]byte, error) {
 	r.body = nil
 	for size, got := min(n, 1<<20), 0; ; size = min(n, 2*size) {
@@ -224,8 +225,8 @@ func (r *reader) readLarge(ctx context.Context, n int) ([]byte, error) {
 	}
 }
 
-// decode fills msg from a body. The decoders of pgproto3 index beyond the end of
-// some malformed bodies; that is an error like any other here.
+// decode decodes body into msg. The pgproto3 decoders panic on some malformed bodies, so it converts a panic to an
+// error.
 func decode(msg pgproto3.FrontendMessage, body []byte) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -6,21 +6,21 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// rows is the sink of one statement: it writes rows as they come.
+// rowSink is the session.Sink of one statement. It streams result rows to the client.
 type rows struct {
 	c        *conn
-	describe bool // the result is described before its first row
+	describe bool // send RowDescription before the first row (simple query protocol)
 	cols     []session.Column
 	formats  []int16
 	format   *datum.Format
 }
 
-// Columns describes the result to the client of a simple query.
+// Columns records the result columns and, for a simple query, queues RowDescription.
 func (r *rows) Columns(cols []session.Column) error {
 	r.cols = cols
 	r.format = r.c.session.Format()
 	if r.describe {
-		if len(cols) > 0 && cols[0].Binary { // all are, or none
+		if len(cols) > 0 && cols[0].Binary { // either all columns are binary or none is
 			r.formats = []int16{1}
 		}
 		r.c.w.rowDescription(cols, r.formats)
@@ -28,8 +28,7 @@ func (r *rows) Columns(cols []session.Column) error {
 	return r.c.w.err
 }
 
-// Row queues a row, and writes when enough has gathered; it blocks while the
-// client does not read.
+// Row queues a row and flushes if the buffer is full. It blocks while the client is not reading.
 func (r *rows) Row(values []datum.Datum) error {
 	if len(values) != len(r.cols) {
 		return pgerror.New(pgerror.InternalError, "row of %d values for %d columns", len(values), len(r.cols))

@@ -10,20 +10,20 @@ import (
 	"net"
 )
 
-// protocolName is what clients that begin with TLS at once ask for (ALPN).
+// alpnProtocol is the ALPN protocol that a client must request if it uses direct TLS, without an SSLRequest.
 const protocolName = "postgresql"
 
-// errBeginsWithTLS says that a client has begun with TLS and not with a packet.
-var errBeginsWithTLS = errors.New("the client begins with TLS")
+// errDirectTLS means that the client started with a TLS handshake instead of a startup packet.
+var errBeginsWithTLS = errors.New("client started a direct TLS handshake")
 
-// offersTLS reports whether the connection may go over to TLS.
+// offersTLS reports whether TLS is configured and not yet in use on this connection.
 func (c *conn) offersTLS() bool {
 	_, already := c.net.(*tls.Conn)
 	return c.srv.cfg.TLS != nil && !already
 }
 
-// secure goes over to TLS. read is what was read of it already: then the client has not asked
-// before, and has to name the protocol.
+// startTLS performs the TLS handshake. read holds the handshake bytes that were already consumed. If there are any,
+// the client is using direct TLS and must negotiate alpnProtocol.
 func (c *conn) secure(ctx context.Context, read []byte) error {
 	if !c.offersTLS() {
 		return fmt.Errorf("TLS is not offered: %w", errFinished)
@@ -40,13 +40,13 @@ func (c *conn) secure(ctx context.Context, read []byte) error {
 		return fmt.Errorf("TLS: %w: %w", err, errFinished)
 	}
 	if len(read) > 0 && secured.ConnectionState().NegotiatedProtocol != protocolName {
-		return fmt.Errorf("a client that begins with TLS does not ask for %s: %w", protocolName, errFinished)
+		return fmt.Errorf("direct TLS client did not request ALPN protocol %s: %w", protocolName, errFinished)
 	}
 	c.net, c.w.w, c.certificate = secured, secured, config.Certificates[0].Leaf
 	return nil
 }
 
-// begun is a connection of which the first bytes were read already.
+// prefixedConn is a connection that first replays some bytes that were already read from it.
 type begun struct {
 	net.Conn
 	r io.Reader

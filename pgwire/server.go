@@ -16,8 +16,9 @@ import (
 	"github.com/ssmr/ssmr/internal/socket"
 )
 
-// ErrHangs is returned by Shutdown where a statement does not end though it was cut off. The process can only exit.
-var ErrHangs = errors.New("pgwire: a statement that was cut off does not end")
+// ErrStatementStuck is returned by Shutdown if a statement keeps running after it was cancelled. The only remedy is
+// to exit the process.
+var ErrHangs = errors.New("pgwire: statement did not stop after being cancelled")
 
 // ErrServerClosed is returned by Serve after Shutdown.
 var ErrServerClosed = errors.New("pgwire: server closed")
@@ -27,25 +28,25 @@ type Server struct {
 	cfg     Config
 	backend session.Backend
 
-	base    context.Context // ends when running statements are to be cut off
+	base    context.Context // parent of all statement contexts; cancelled by a forced shutdown
 	cutOff  context.CancelCauseFunc
 	serving sync.WaitGroup
 	gate    *certs.Gate
 	poller  socket.Poller
-	begun   chan struct{} // tells watch that a statement has begun
-	// heeding is how long Shutdown waits for statements that it has cut off.
+	begun   chan struct{} // wakes watchDisconnects when a statement starts
+	// cancelTimeout is how long Shutdown waits for statements to stop after cancelling them.
 	heeding time.Duration
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	listeners map[net.Listener]struct{}
 	conns     map[uint32]*conn // by process id
-	strangers []*stranger      // oldest first
-	lastPID   uint32           // modulo pidsOfNode
+	strangers []*stranger      // connections not yet authenticated, oldest first
+	lastPID   uint32           // last assigned process ID, modulo pidsPerNode
 	draining  bool
 	watching  bool
 }
 
-// New makes a server whose sessions the backend opens.
+// New returns a Server that opens its sessions on backend.
 func New(cfg Config, backend session.Backend) (*Server, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -84,7 +85,7 @@ func (s *Server) Serve(l net.Listener) error {
 			if errors.Is(err, net.ErrClosed) {
 				return err
 			}
-			s.cfg.Logger.Warn("accepting a client failed", "error", err)
+			s.cfg.Logger.Warn("could not accept client connection", "error", err)
 			time.Sleep(50 * time.Millisecond)
 			continue
 		}
@@ -100,12 +101,13 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 }
 
-// lookForClients is how often it is looked whether the clients of running statements are still there. Where there are
-// hundreds it is less often, by perClient for each and perRunning for each statement: looking takes under a hundredth of a processor.
+// disconnectPollInterval is the minimum interval at which the server checks whether clients with running statements
+// are still connected. With hundreds of clients, the interval is pollDelayPerClient per connection plus
+// pollDelayPerStatement per running statement. That keeps polling below 1% of a CPU.
 const lookForClients, perClient, perRunning = 5 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
 
-// watch ends what runs for clients that have left, until the server is shut down. A statement that
-// neither reads nor writes would not learn of it.
+// watchDisconnects cancels the statements of clients that have disconnected, until the server has shut down. A
+// statement that does no network I/O would not notice otherwise.
 func (s *Server) watch() {
 	var conns []*conn
 	var sockets []net.Conn
@@ -113,7 +115,7 @@ func (s *Server) watch() {
 		if running == 0 {
 			select {
 			case <-s.begun:
-			case <-time.After(time.Second): // for the shutdown
+			case <-time.After(time.Second): // wake periodically to notice a shutdown
 			}
 		}
 		time.Sleep(max(lookForClients, time.Duration(len(conns))*perClient+time.Duration(running)*perRunning))
@@ -146,8 +148,8 @@ func (s *Server) isDraining() bool {
 	return s.draining
 }
 
-// register gives a connection its process id and its cancel key. It reports
-// false where there is no room.
+// register assigns a connection its process ID and cancel key. It returns false if no connection slot is free or
+// the server is shutting down.
 func (s *Server) register(c *conn) bool {
 	var secret [4]byte
 	_, _ = rand.Read(secret[:])
@@ -175,8 +177,7 @@ func (s *Server) unregister(c *conn) {
 	delete(s.conns, c.pid)
 }
 
-// cancel ends what the connection with this key runs. A wrong key does nothing,
-// silently, as the protocol wants it.
+// cancel handles a CancelRequest. A wrong key is silently ignored, as the protocol requires.
 func (s *Server) cancel(pid, secret uint32) {
 	c := s.connection(pid)
 	if c != nil && c.secret == secret && c.cancelRunning(errCancelRequest) {
@@ -191,9 +192,9 @@ func (s *Server) Connections() int {
 	return len(s.conns)
 }
 
-// Shutdown stops accepting clients, ends idle connections with 57P01, lets
-// running statements finish until ctx ends and then cancels them. It returns
-// when the last connection is closed; ctx's error if statements were cut off, and ErrHangs if one did not heed that.
+// Shutdown stops accepting clients and closes idle connections with SQLSTATE 57P01. Running statements may finish
+// until ctx is done and are then cancelled. Shutdown returns after the last connection has closed, with ctx's error
+// if it had to cancel statements. It returns ErrStatementStuck if a cancelled statement does not stop.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.draining = true
@@ -219,7 +220,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	for _, c := range s.conns {
 		c.cancelRunning(errShutdown)
-		// A client that does not read its results must not hold up the end.
+		// A client that does not read its results must not block the shutdown.
 		_ = c.net.SetWriteDeadline(time.Now().Add(time.Second))
 	}
 	s.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/session"
 )
 
-// query serves a Query message: its statements one after another, until one fails.
+// query handles a Query message. It runs the statements in order and stops at the first error.
 func (c *conn) query(ctx context.Context, text string) {
 	err := c.runSimple(ctx, text)
 	if err != nil {
@@ -41,7 +41,7 @@ func (c *conn) runSimple(ctx context.Context, query string) error {
 	return nil
 }
 
-// complete queues the message that ends a statement.
+// complete queues PortalSuspended, EmptyQueryResponse or CommandComplete, depending on how the statement ended.
 func (c *conn) complete(done session.Completion) {
 	switch {
 	case done.Suspended:

@@ -27,14 +27,15 @@ const (
 	codeTLS    = 80877103
 	codeGSS    = 80877104
 
-	// firstOfTLS is the first byte of a connection that begins with TLS at once.
+	// tlsHandshakeByte is the first byte that a direct TLS client sends.
 	firstOfTLS = 0x16
 )
 
-// errFinished says that the connection has done what it came for.
+// errCloseSilently means that the connection should be closed during startup without sending or logging an error,
+// for example after a cancel request.
 var errFinished = errors.New("connection has finished")
 
-// serve is the life of a connection.
+// serve handles a connection from startup and authentication until it closes.
 func (s *Server) serve(one *stranger) {
 	nc := one.Conn
 	defer nc.Close()
@@ -76,10 +77,11 @@ func (s *Server) serve(one *stranger) {
 	c.run()
 }
 
-// lastWords is for how long a client that is refused may take to hear why: its time may be over.
+// rejectWriteTimeout limits the time for sending the error to a rejected client. It replaces the startup deadline,
+// which may already have passed.
 const lastWords = time.Second
 
-// refuse ends a connection before its session is there.
+// reject sends and logs the error that ends a connection before its session is open.
 func (c *conn) refuse(start *session.Startup, err error) {
 	if errors.Is(err, errFinished) {
 		return
@@ -98,19 +100,19 @@ func (c *conn) refuse(start *session.Startup, err error) {
 			c.log.Info("login refused", "user", start.User, "database", start.Database, "reason", e.Message)
 		}
 	}
-	c.log.Debug("a connection ended before it had started", "error", err)
+	c.log.Debug("connection closed during startup", "error", err)
 }
 
-// about tells the audit log whose connection it is.
+// auditAttrs returns the audit log attributes that identify the connection.
 func (c *conn) about(start *session.Startup) []any {
 	_, encrypted := c.net.(*tls.Conn)
 	return []any{"user", start.User, "database", start.Database, "client", c.net.RemoteAddr().String(), "encrypted", encrypted, "proved", start.Proved}
 }
 
-// startup reads packets until the one that starts a session. It reads no byte
-// beyond it.
+// startup handles encryption and cancel requests until it receives a StartupMessage. It does not read past that
+// message.
 func (c *conn) startup(ctx context.Context) (session.Startup, error) {
-	for range 4 { // TLS and GSS may both be asked for first
+	for range 4 { // TLS and GSS requests may both come first
 		code, body, err := readStartupPacket(c.net)
 		if errors.Is(err, errBeginsWithTLS) {
 			if err = c.secure(ctx, []byte{firstOfTLS}); err == nil {
@@ -122,7 +124,7 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 		}
 		switch code {
 		case codeTLS, codeGSS:
-			// The answer is one byte. Where it is a no, the client decides whether to go on.
+			// The response is a single byte. After an 'N', the client decides whether to continue unencrypted.
 			offered := code == codeTLS && c.offersTLS()
 			answer := []byte{'N'}
 			if offered {
@@ -148,12 +150,12 @@ func (c *conn) startup(ctx context.Context) (session.Startup, error) {
 	return session.Startup{}, pgerror.New(pgerror.ProtocolViolation, "too many requests for encryption")
 }
 
-// readStartupPacket reads one packet that has no type byte. The connection's own
-// reader is not used: what follows a request for encryption must stay unread.
+// readStartupPacket reads one startup-phase packet, which has no type byte. It bypasses the buffered reader,
+// because the bytes after an encryption request must stay unread.
 func readStartupPacket(r io.Reader) (code uint32, body []byte, err error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:1]); err != nil {
-		return 0, nil, errFinished // a port check
+		return 0, nil, errFinished // closed without data, probably a port probe
 	}
 	if head[0] == firstOfTLS {
 		return 0, nil, errBeginsWithTLS
@@ -172,8 +174,8 @@ func readStartupPacket(r io.Reader) (code uint32, body []byte, err error) {
 	return binary.BigEndian.Uint32(body), body[4:], nil
 }
 
-// greet understands a start-up message and answers with the negotiated version
-// where the client asked for more than there is.
+// handleStartupMessage parses a StartupMessage. It queues NegotiateProtocolVersion if the client requested a newer
+// minor version or unknown protocol options.
 func (c *conn) greet(code uint32, body []byte) (session.Startup, error) {
 	var start session.Startup
 	major, minor := code>>16, code&0xffff
@@ -207,7 +209,8 @@ func (c *conn) greet(code uint32, body []byte) (session.Startup, error) {
 	return start, nil
 }
 
-// maxName is how long a name is in PostgreSQL, in bytes: what is longer is cut, here as in SQL.
+// maxNameBytes is PostgreSQL's maximum identifier length. Longer user and database names are truncated, as they are
+// in SQL.
 const maxName = 63
 
 func clip(name string) string {
@@ -221,10 +224,10 @@ func clip(name string) string {
 	return name[:end]
 }
 
-// negotiate queues NegotiateProtocolVersion, which pgproto3 does not have.
+// negotiate queues NegotiateProtocolVersion, which pgproto3 does not implement.
 func (c *conn) negotiate(unknown []string) {
 	c.w.raw('v', func(b []byte) []byte {
-		b = binary.BigEndian.AppendUint32(b, 0) // newest minor version
+		b = binary.BigEndian.AppendUint32(b, 0) // newest supported minor version
 		b = binary.BigEndian.AppendUint32(b, uint32(len(unknown)))
 		for _, name := range unknown {
 			b = append(append(b, name...), 0)
@@ -233,8 +236,9 @@ func (c *conn) negotiate(unknown []string) {
 	})
 }
 
-// parseStartupParameters splits names and values; protocol options ("_pq_.") come
-// back apart. The words of "options" override nothing that is given by itself.
+// parseStartupParameters parses the name/value pairs of a StartupMessage. Protocol options ("_pq_.") are returned
+// separately in unknown. Settings inside the "options" parameter are merged in, but never override a parameter that
+// is given directly.
 func parseStartupParameters(body []byte) (params map[string]string, unknown []string, err error) {
 	malformed := pgerror.New(pgerror.ProtocolViolation, "invalid startup packet layout: expected terminator as last byte")
 	params = make(map[string]string)
@@ -271,9 +275,8 @@ func parseStartupParameters(body []byte) (params map[string]string, unknown []st
 	return params, unknown, nil
 }
 
-// parseOptions understands the start-up packet's "options": words as of a command
-// line (a backslash escapes a space), of which -c name=value and --name=value are
-// taken.
+// parseOptions parses the "options" startup parameter. It holds command-line arguments of the form -c name=value or
+// --name=value, in which a backslash escapes a space.
 func parseOptions(s string) (map[string]string, error) {
 	words := splitWords(s)
 	given := make(map[string]string)
@@ -322,7 +325,7 @@ func splitWords(s string) []string {
 	return words
 }
 
-// open makes the session and tells the client that it is ready.
+// openSession opens the session and sends the messages that complete the startup, ending with ReadyForQuery.
 func (c *conn) open(start session.Startup) error {
 	start.Remote, start.Local = c.net.RemoteAddr().String(), c.net.LocalAddr().String()
 	if secured, ok := c.net.(*tls.Conn); ok {
@@ -352,6 +355,6 @@ func (c *conn) open(start session.Startup) error {
 	}
 	c.w.send(&pgproto3.BackendKeyData{ProcessID: c.pid, SecretKey: c.secret})
 	c.ready()
-	_ = c.net.SetWriteDeadline(time.Now().Add(c.srv.cfg.StartupTimeout)) // what the session took to open is not the client's time
+	_ = c.net.SetWriteDeadline(time.Now().Add(c.srv.cfg.StartupTimeout)) // restart the deadline: opening the session may have used it up
 	return c.w.flush()
 }

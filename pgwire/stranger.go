@@ -6,17 +6,17 @@ import (
 	"slices"
 )
 
-// stranger is a connection that has yet to say who it is, and to prove it.
+// pendingConn is an accepted connection that has not completed startup and authentication.
 type stranger struct {
 	net.Conn
 	host   string
-	ctx    context.Context // ends with the start-up
+	ctx    context.Context // cancelled when startup ends or times out
 	cancel context.CancelFunc
 }
 
-// admit makes room for a connection that has yet to say who it is. Those are bounded apart, so
-// that a crowd of them takes no client's place: one more takes the place of the oldest of the
-// host that has most of them. It is nil while the server stops.
+// admit registers a new, unauthenticated connection, or returns nil if the server is shutting down. Pending
+// connections have their own limit, so that a flood of them cannot use up the slots for sessions. At that limit,
+// admit closes the oldest pending connection of the host that has the most.
 func (s *Server) admit(conn net.Conn) *stranger {
 	one := &stranger{Conn: conn, host: hostOf(conn.RemoteAddr())}
 	one.ctx, one.cancel = context.WithTimeout(s.base, s.cfg.StartupTimeout)
@@ -41,10 +41,10 @@ func (s *Server) admit(conn net.Conn) *stranger {
 	return one
 }
 
-// moreStrangers is how many more connections may be starting than clients are served.
+// extraPendingConns is the amount by which the limit on pending connections exceeds MaxConnections.
 const moreStrangers = 64
 
-// known says that a connection has ended its start-up, one way or the other.
+// removePending unregisters a connection whose startup has ended, successfully or not.
 func (s *Server) known(one *stranger) {
 	one.cancel()
 	s.mu.Lock()

@@ -20,13 +20,13 @@ const (
 	maxOutputMessage = 1<<30 - 1
 )
 
-// writer gathers messages and writes them together. After a failed write it
-// drops everything and keeps the error.
+// messageWriter buffers outgoing messages. After a failed write it discards all further output and keeps returning
+// the error.
 type writer struct {
 	w      io.Writer
 	buf    []byte
 	err    error
-	memory memory.Hold // of a row beyond keptOutputBytes
+	memory memory.Hold // reserved for a row larger than maxRetainedOutputBytes
 }
 
 // send queues a message.
@@ -42,7 +42,7 @@ func (w *writer) send(msg pgproto3.BackendMessage) {
 	w.buf = b
 }
 
-// raw queues a message of one type byte and a body that is appended by f.
+// sendRaw queues a message of the given type whose body is appended by f.
 func (w *writer) raw(kind byte, f func(dst []byte) []byte) {
 	start := len(w.buf)
 	w.buf = append(w.buf, kind, 0, 0, 0, 0)
@@ -50,12 +50,12 @@ func (w *writer) raw(kind byte, f func(dst []byte) []byte) {
 	binary.BigEndian.PutUint32(w.buf[start+1:], uint32(len(w.buf)-start-1))
 }
 
-// empty queues a message without a body.
+// sendEmpty queues a message without a body.
 func (w *writer) empty(kind byte) { w.buf = append(w.buf, kind, 0, 0, 0, 4) }
 
 func (w *writer) ready(status session.Status) { w.buf = append(w.buf, 'Z', 0, 0, 0, 5, byte(status)) }
 
-// flush writes what has gathered.
+// flush writes the buffered messages to the client.
 func (w *writer) flush() error {
 	if w.err == nil && len(w.buf) > 0 {
 		_, w.err = w.w.Write(w.buf)
@@ -68,7 +68,7 @@ func (w *writer) flush() error {
 	return w.err
 }
 
-// flushFull writes if enough has gathered.
+// flushIfFull flushes if at least flushAtBytes are buffered.
 func (w *writer) flushFull() error {
 	if len(w.buf) < flushAtBytes {
 		return w.err
@@ -76,7 +76,7 @@ func (w *writer) flushFull() error {
 	return w.flush()
 }
 
-// commandComplete queues the tag of a finished statement.
+// commandComplete queues a CommandComplete message.
 func (w *writer) commandComplete(tag string) {
 	start := len(w.buf)
 	w.buf = append(w.buf, 'C', 0, 0, 0, 0)
@@ -84,7 +84,7 @@ func (w *writer) commandComplete(tag string) {
 	binary.BigEndian.PutUint32(w.buf[start+1:], uint32(len(w.buf)-start-1))
 }
 
-// rowDescription queues the description of a result; formats are 0, 1 or N long.
+// rowDescription queues a RowDescription message. formats is interpreted by formatOf.
 func (w *writer) rowDescription(cols []session.Column, formats []int16) {
 	w.raw('T', func(b []byte) []byte {
 		b = binary.BigEndian.AppendUint16(b, uint16(len(cols)))
@@ -101,8 +101,8 @@ func (w *writer) rowDescription(cols []session.Column, formats []int16) {
 	})
 }
 
-// dataRow queues a row. A row that no message can hold is 54000, one that there is no
-// memory for 53200, and nothing of it is queued.
+// dataRow queues a DataRow message. It fails with SQLSTATE 54000 if the row exceeds the maximum message size, and
+// with 53200 if memory runs out. Nothing is queued on error.
 func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []session.Column, formats []int16, f *datum.Format) error {
 	var meter datum.Meter
 	if f != nil {
@@ -140,7 +140,8 @@ func (w *writer) dataRow(ctx context.Context, values []datum.Datum, cols []sessi
 	return nil
 }
 
-// makeRoom takes the memory of a large row before it is encoded. It waits for that no longer than the statement may take.
+// reserveRow reserves memory and grows the buffer before a large row is encoded. The wait for memory is limited by
+// the statement's deadline.
 func (w *writer) makeRoom(ctx context.Context, values []datum.Datum, meter datum.Meter) error {
 	size := int64(7 + 4*len(values))
 	for i := range values {
@@ -166,11 +167,10 @@ func (w *writer) makeRoom(ctx context.Context, values []datum.Datum, meter datum
 }
 
 func errRowTooLarge(bytes int64) error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "result row of %d bytes is larger than a message can be", bytes)
+	return pgerror.New(pgerror.ProgramLimitExceeded, "result row of %d bytes exceeds the maximum message size", bytes)
 }
 
-// formatOf returns the format code of column i: no code means text, one code
-// stands for all columns.
+// formatOf returns the format code of column i. An empty list means text, and a single code applies to all columns.
 func formatOf(formats []int16, i int) int16 {
 	switch {
 	case len(formats) == 0:

@@ -17,27 +17,28 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// Peers are the sessions of all nodes.
+// ClusterSessions provides access to the sessions of all nodes.
 type Peers interface {
-	// Activity tells what they do. Nodes that do not answer are left out.
+	// Activity returns the current activity of every session. Nodes that do not respond are omitted.
 	Activity(ctx context.Context) ([]pgcatalog.Activity, error)
-	// Signal cancels what a session executes, or ends it. It reports whether there is one.
+	// Signal cancels the current statement of a session, or terminates the session if end is true. It reports
+	// whether the session exists.
 	Signal(ctx context.Context, pid uint32, end bool) (there bool, err error)
 }
 
-// activities are what the sessions of this node do.
+// activityRegistry tracks the activity of this node's sessions, by process ID.
 type activities struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sessions map[uint32]*activity
 }
 
-// activity is what a session does, for others to see.
+// sessionActivity is the state of a session that other sessions can see in pg_stat_activity.
 type activity struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards info
 	about pgcatalog.Activity
 }
 
-// open are the process ids of the sessions that there are.
+// openPIDs returns the process IDs of the open sessions.
 func (a *activities) open() map[uint32]bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,7 +49,7 @@ func (a *activities) open() map[uint32]bool {
 	return open
 }
 
-// enter lists a session.
+// register adds a new, idle session to the registry.
 func (a *activities) enter(s *Session) {
 	began := datum.Micros(s.backend.deps.Clock.Now())
 	s.activity = &activity{about: pgcatalog.Activity{
@@ -71,7 +72,7 @@ func (a *activities) close(s *Session) {
 	}
 }
 
-// Activity tells what the sessions of this node do.
+// Activity returns the current activity of this node's sessions, with passwords redacted from the queries.
 func (b *Backend) Activity() []pgcatalog.Activity {
 	b.activities.mu.Lock()
 	defer b.activities.mu.Unlock()
@@ -88,10 +89,10 @@ func (b *Backend) Activity() []pgcatalog.Activity {
 	return list
 }
 
-// shownQuery is how much of a query others see.
+// maxReportedQueryBytes is the length at which queries are truncated in pg_stat_activity.
 const shownQuery = 1024
 
-// executes says that the session begins to execute something.
+// reportActive records in pg_stat_activity that the session has started to execute a query.
 func (s *Session) executes(query string) {
 	if len(query) > shownQuery {
 		query = strings.Clone(query[:shownQuery])
@@ -106,28 +107,30 @@ func (s *Session) executes(query string) {
 	a.about.InTransaction = s.functions.TransactionTime
 }
 
-// enters tells others which transaction's locks are the session's.
+// reportTransaction publishes the session's transaction ID, so that the transaction's locks can be attributed to
+// the session.
 func (s *Session) enters(transaction object.TransactionID) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
 	s.activity.about.Transaction = transaction
 }
 
-// builds tells others what the session is building; nil: nothing.
+// reportBuildProgress publishes the index or constraint that the session is building. b is nil if no build is
+// running.
 func (s *Session) builds(b *pgcatalog.Building) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
 	s.activity.about.Building = b
 }
 
-// copies tells others how far the session's COPY is; zero: it has ended.
+// reportCopyProgress publishes the progress of the session's COPY. The zero value means that the COPY has ended.
 func (s *Session) copies(c pgcatalog.Copying) {
 	s.activity.mu.Lock()
 	defer s.activity.mu.Unlock()
 	s.activity.about.Copying = c
 }
 
-// rests says that the session waits for its client.
+// reportIdle records in pg_stat_activity that the session is waiting for its client.
 func (s *Session) rests() {
 	s.contention = contention{}
 	state := "idle"
@@ -146,7 +149,7 @@ func (s *Session) rests() {
 	}
 }
 
-// nameApplication tells others what the client calls itself.
+// reportApplicationName publishes the session's application_name in pg_stat_activity.
 func (s *Session) nameApplication() {
 	if s.activity != nil {
 		s.activity.mu.Lock()
@@ -155,10 +158,10 @@ func (s *Session) nameApplication() {
 	}
 }
 
-// listActivity is what pg_stat_activity tells.
+// listActivity returns the contents of pg_stat_activity.
 func (s *Session) listActivity() ([]pgcatalog.Activity, error) { return s.backend.allActivity(s.ctx) }
 
-// allActivity tells what the sessions of all nodes do.
+// allActivity returns the activity of the sessions on all nodes.
 func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error) {
 	if b.deps.Peers == nil {
 		return b.Activity(), nil
@@ -166,7 +169,7 @@ func (b *Backend) allActivity(ctx context.Context) ([]pgcatalog.Activity, error)
 	return b.deps.Peers.Activity(ctx)
 }
 
-// listLocks is what pg_locks tells of advisory locks.
+// listLocks returns the advisory locks for pg_locks.
 func (s *Session) listLocks() ([]advisory.Entry, error) {
 	if s.backend.deps.Locks == nil {
 		return nil, nil
@@ -174,13 +177,13 @@ func (s *Session) listLocks() ([]advisory.Entry, error) {
 	return s.backend.deps.Locks.List(s.ctx)
 }
 
-// contention is what the cluster has said of the locks of tables and rows, for one statement.
+// cachedContention caches the cluster's table and row locks for the duration of one statement.
 type contention struct {
-	at int64 // when the statement began
+	at int64 // start time of the statement
 	pgcatalog.Contention
 }
 
-// listContention is what pg_locks tells of tables and rows. The cluster is asked once for a statement.
+// listContention returns the table and row locks for pg_locks. It queries the cluster only once per statement.
 func (s *Session) listContention() (pgcatalog.Contention, error) {
 	if s.contention.PIDs != nil && s.contention.at == s.functions.StatementTime {
 		return s.contention.Contention, nil
@@ -203,7 +206,7 @@ func (s *Session) listContention() (pgcatalog.Contention, error) {
 	return c, nil
 }
 
-// signal is pg_cancel_backend and pg_terminate_backend.
+// signal implements pg_cancel_backend and, if end is true, pg_terminate_backend.
 func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) {
 	if s.backend.deps.Peers == nil {
 		return false, pgerror.NotSupported("signals to sessions here")
@@ -238,7 +241,7 @@ func (s *Session) signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	return false, nil
 }
 
-// awaitEnd waits until a session is gone, if there is a time to wait.
+// awaitEnd waits up to wait for a session to exit. If wait is not positive, it reports success immediately.
 func (s *Session) awaitEnd(pid int32, wait time.Duration) (gone bool, err error) {
 	if wait <= 0 {
 		return true, nil
@@ -257,7 +260,8 @@ func (s *Session) awaitEnd(pid int32, wait time.Duration) (gone bool, err error)
 	return false, nil
 }
 
-// maySignal refuses signals to sessions of roles that the session's own is no member of.
+// checkSignalPrivilege fails if the current role may not signal the target session. Only superusers may signal a
+// superuser's session. Other sessions require membership in their role or in pg_signal_backend.
 func (s *Session) maySignal(to *pgcatalog.Activity, end bool) error {
 	actor, role := s.actor(), s.known().Role(to.User)
 	if actor.Superuser {

@@ -11,12 +11,12 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// advisoryLocks are those of a session. It may take a lock several times, for itself and for its transaction;
-// the holder has it once.
+// advisoryLocks tracks the advisory locks of a session. A session may acquire the same lock several times, at
+// session level and at transaction level, but holder acquires it only once.
 type advisoryLocks struct {
-	holder *advisory.Holder // nil: the session never had any
-	// session counts how often a lock was taken for the session; transaction has the number of savepoints that
-	// there were when the transaction took it first.
+	holder *advisory.Holder // nil until the session first takes a lock
+	// session counts how often each lock was acquired at session level. transaction maps each transaction-level
+	// lock to the number of savepoints that existed when it was first acquired.
 	session     map[advisory.Lock]int
 	transaction map[advisory.Lock]int
 }
@@ -28,8 +28,11 @@ func (l *advisoryLocks) has(lock advisory.Lock) bool {
 	return transaction || l.session[lock] > 0
 }
 
-// advisoryLock is pg_advisory_lock and its kin. A transaction that is executed again keeps its locks, and takes those of
-// transactions once more; others must not be counted twice. It takes no new one behind a savepoint, which may be gone.
+// advisoryLock implements pg_advisory_lock and the related functions.
+//
+// A transaction keeps its advisory locks during a replay, and may acquire transaction-level locks again.
+// Session-level locks would be counted twice, so they disable replay. A replay must not acquire a new lock inside a
+// savepoint, because the savepoint may no longer exist.
 func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum, error) {
 	if s.backend.deps.Locks == nil && !strings.HasSuffix(function, "_unlock_all") {
 		return datum.Datum{}, pgerror.NotSupported("function %s here", function)
@@ -79,7 +82,7 @@ func (s *Session) advisoryLock(function string, args []datum.Datum) (datum.Datum
 	return datum.NewText(""), nil
 }
 
-// keyOfLock is the key that one number, or two, stand for.
+// keyOfLock converts the arguments of an advisory lock function (one bigint or two integers) to a lock key.
 func keyOfLock(args []datum.Datum) advisory.Key {
 	switch len(args) {
 	case 1:
@@ -91,7 +94,8 @@ func keyOfLock(args []datum.Datum) advisory.Key {
 	return advisory.Key{}
 }
 
-// shareOf is the role whose share of what all sessions have the session takes from; 0: it may take all, as superusers do.
+// quotaRole returns the role whose quota of shared resources the session is charged to. It returns 0 if no quota
+// applies, as for superusers.
 func (s *Session) shareOf() object.RoleID {
 	if role := s.known().RoleByID(s.login); role != nil && !role.Superuser {
 		return role.ID
@@ -99,7 +103,7 @@ func (s *Session) shareOf() object.RoleID {
 	return 0
 }
 
-// takeAdvisory has the session hold a lock.
+// acquireAdvisory acquires a lock unless the session already holds it. If try is true, it does not wait.
 func (s *Session) takeAdvisory(lock advisory.Lock, try bool) (granted bool, err error) {
 	l := &s.advisory
 	if l.has(lock) {
@@ -124,14 +128,15 @@ func (s *Session) takeAdvisory(lock advisory.Lock, try bool) (granted bool, err 
 	return err == nil, err
 }
 
-// nameTransaction tells those who wait for the session's advisory locks which transaction it is in.
+// linkAdvisoryToTransaction associates the session's advisory locks with its current transaction, so that waiters
+// know which transaction blocks them.
 func (s *Session) nameTransaction() {
 	if s.advisory.holder != nil && s.tx.work != nil {
 		s.advisory.holder.InTransaction(s.tx.work.ID())
 	}
 }
 
-// advisoryUnlock is pg_advisory_unlock: it takes one pg_advisory_lock back.
+// advisoryUnlock implements pg_advisory_unlock. It undoes one call of pg_advisory_lock.
 func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
 	l := &s.advisory
 	if l.session[lock] == 0 {
@@ -152,7 +157,7 @@ func (s *Session) advisoryUnlock(lock advisory.Lock) bool {
 	return true
 }
 
-// unlockSession gives up the locks of the session. Those of its transaction stay.
+// unlockSession releases all session-level advisory locks. Transaction-level locks remain held.
 func (s *Session) unlockSession() {
 	l := &s.advisory
 	var left []advisory.Lock
@@ -167,7 +172,8 @@ func (s *Session) unlockSession() {
 	}
 }
 
-// unlockTransaction gives up what the transaction has locked since there were so many savepoints.
+// unlockTransaction releases the transaction-level advisory locks that were acquired at the given savepoint depth
+// or deeper.
 func (s *Session) unlockTransaction(savepoints int) {
 	l := &s.advisory
 	if l.holder == nil {
@@ -187,7 +193,7 @@ func (s *Session) unlockTransaction(savepoints int) {
 	}
 }
 
-// keepAdvisory has the locks that were taken since a savepoint belong to what is around it.
+// promoteAdvisoryLocks transfers the locks that were acquired inside a released savepoint to the enclosing level.
 func (s *Session) keepAdvisory(savepoints int) {
 	for lock, level := range s.advisory.transaction {
 		s.advisory.transaction[lock] = min(level, savepoints)

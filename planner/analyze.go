@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// sampleTables has the tables that ANALYZE or VACUUM names, or all of the database, sampled for the statistics by which
-// this node plans joins.
+// sampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. This
+// node uses the resulting statistics to plan joins.
 func (s *Session) sampleTables(ctx context.Context, v *ast.Vacuum) error {
 	tables, err := s.toAnalyze(v)
 	if err != nil || !v.Sample {
@@ -32,11 +32,12 @@ func (s *Session) sampleTables(ctx context.Context, v *ast.Vacuum) error {
 	return nil
 }
 
-// toAnalyze are the tables that a statement is about. The client hears of those that are passed over.
+// tablesToAnalyze returns the tables that an ANALYZE or VACUUM applies to. It warns the client about named tables
+// that it skips.
 func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
 	snap := s.catalog()
 	if v.Tables == nil {
-		own := make(map[object.OID]bool, len(snap.Schemas)) // others are of other databases, or sessions
+		own := make(map[object.OID]bool, len(snap.Schemas)) // excludes schemas of other databases and sessions
 		for _, schema := range snap.Schemas {
 			own[schema.ID] = !catalog.OthersTemporary(schema.Name, s.temporary.schema)
 		}
@@ -65,7 +66,7 @@ func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) 
 			what = "analyze"
 		}
 		switch {
-		case t == nil: // of the system: it has no statistics
+		case t == nil: // system tables have no statistics
 		case !s.mayAnalyze(snap, t):
 			s.notice("WARNING", "01000", fmt.Sprintf("skipping \"%s\" --- only table or database owner can %s it", t.Name, what))
 		case !analyzable(t):
@@ -77,7 +78,7 @@ func (s *Session) toAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) 
 	return tables, nil
 }
 
-// analyzable reports whether a table has rows that all can see.
+// analyzable reports whether a table stores rows and is visible to all sessions.
 func analyzable(t *catalog.Table) bool {
 	return !t.IsView() && !t.Fenced && t.Holder.IsZero()
 }
@@ -86,7 +87,7 @@ func (s *Session) mayAnalyze(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return s.actor().Owns(snap.Entry(t.OID, catalog.TableClass))
 }
 
-// analyzeTable samples a table, as its newest descriptor has it.
+// analyzeTable samples a table. If the table's descriptor is out of date, it retries with the latest one.
 func (s *Session) analyzeTable(ctx context.Context, t *catalog.Table) error {
 	for range 3 {
 		rows, err := s.backend.deps.Executor.Analyze(ctx, t)
@@ -99,9 +100,9 @@ func (s *Session) analyzeTable(ctx context.Context, t *catalog.Table) error {
 		if err := s.replan(ctx); err != nil {
 			return err
 		}
-		if t = s.known().Tables[t.ID]; t == nil { // dropped meanwhile
+		if t = s.known().Tables[t.ID]; t == nil { // dropped concurrently
 			return nil
 		}
 	}
-	return nil // it is changed again and again: the next time
+	return nil // the table keeps changing; skip it this time
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// auditedBytes bounds what the audit log holds of a statement.
+// maxAuditedBytes is the length at which statements are truncated in the audit log.
 const auditedBytes = 2000
 
-// audit notes what has become of a statement that changes the schema or roles. Passwords and the
-// options of policies, which may be secrets, are left out. There is no plan where none could be made.
+// audit logs the outcome of a MOVE or of a statement that changes the schema, roles or privileges. It redacts
+// passwords and the options of placement policies, which may contain secrets. p is nil if planning failed.
 func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 	log := s.backend.cfg.Audit
 	if log == nil || errors.Is(err, execute.ErrReplan) || errors.Is(err, execute.ErrRestart) {
@@ -23,11 +23,11 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 	}
 	message, secret := "schema change", "password"
 	moves := false
-	if p != nil { // from a kept plan, there is no tree
+	if p != nil { // a statement with a cached plan has no syntax tree
 		_, moves = p.Root.(*plan.Move)
 	}
 	if _, ok := st.tree.(*ast.Move); ok || moves {
-		message, secret = "move", "" // its texts are of rows
+		message, secret = "move", "" // redact all strings, which are row values
 	}
 	switch st.tree.(type) {
 	case *ast.CreateRole, *ast.AlterRole, *ast.AlterSettings, *ast.DropRole, *ast.GrantRole:
@@ -53,7 +53,7 @@ func (s *Session) audit(st *statement, p *plan.Plan, err error) {
 	noteOutcome(log, message, err, about)
 }
 
-// auditIdentity notes that a session acts as another role, or may not.
+// auditIdentity logs an attempt to change the session's role or session authorization.
 func (s *Session) auditIdentity(parameter, value string, err error) {
 	if log := s.backend.cfg.Audit; log != nil {
 		noteOutcome(log, "change of "+parameter, err, []any{"user", s.start.User, "role", s.now.acting.name, "to", value,

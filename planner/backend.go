@@ -22,34 +22,37 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// Config bounds what sessions may keep. Zero values mean the defaults.
+// Config holds the settings and resource limits of a Backend. Zero values select the defaults.
 type Config struct {
-	// Version is ssmr's, for version().
+	// Version is the ssmr version that version() reports.
 	Version string
-	// Database is what clients have to call the database; empty: what they like.
+	// Database is the name that clients must use for the cluster's first database. If it is empty, any name is
+	// accepted.
 	Database string
-	// Access are the rules by which the node lets clients in. They are only shown here.
+	// Access holds the node's client authentication rules. This package only displays them and does not enforce
+	// them.
 	Access auth.Rules
-	// Plans and PlanBytes bound the plans that the node keeps, by number and by about
-	// what they take in memory. Defaults 4096 and 64 MiB.
+	// Plans and PlanBytes limit the node's plan cache by number of plans and by estimated memory. The defaults are
+	// 4096 and 64 MiB.
 	Plans     int
 	PlanBytes int
-	// Statements bounds what one session has prepared. Default 4096; beyond is 53400.
+	// Statements is the maximum number of prepared statements per session. The default is 4096. Exceeding it fails
+	// with 53400.
 	Statements int
-	// Portals bounds the portals of one session. Default 1024; beyond is 53400.
+	// Portals is the maximum number of portals per session. The default is 1024. Exceeding it fails with 53400.
 	Portals int
-	// MaxWorkMem caps what work_mem gives a sort or group, in bytes, whatever a
-	// session sets it to; 0: no cap.
+	// MaxWorkMem caps the effective work_mem of every session, in bytes. Zero means no cap.
 	MaxWorkMem int64
-	// Disk takes what statements cannot keep within work_mem; nil: they fail with 53200.
+	// Disk stores temporary files for data that does not fit in work_mem. If it is nil, statements that exceed
+	// work_mem fail with 53200.
 	Disk *spill.Store
-	// Settings are the values that parameters begin with, in place of the
-	// built-in ones.
+	// Settings overrides the built-in defaults of run-time parameters.
 	Settings map[string]string
-	Logger   *slog.Logger // nil: discarded
-	// Audit is told of changes of the schema and of roles; nil: nobody is.
+	Logger   *slog.Logger // nil discards log output
+	// Audit logs changes to the schema and to roles. If it is nil, auditing is off.
 	Audit *slog.Logger
-	// Turns are what statements wait for that compute for long; nil: they do not.
+	// Turns schedules the time slices of CPU-intensive statements. If it is nil, statements never wait for a time
+	// slice.
 	Turns *turns.Turns
 }
 
@@ -74,7 +77,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// capWorkMem bounds what a session has set work_mem to.
+// capWorkMem limits a session's work_mem to MaxWorkMem.
 func (c Config) capWorkMem(bytes int64) int64 {
 	if c.MaxWorkMem > 0 {
 		return min(bytes, c.MaxWorkMem)
@@ -82,18 +85,19 @@ func (c Config) capWorkMem(bytes int64) int64 {
 	return bytes
 }
 
-// Dependencies are what sessions stand on.
+// Dependencies holds the components that sessions use.
 type Dependencies struct {
 	Executor *execute.Executor
 	Catalog  execute.Catalog
-	// Policies check placements of CREATE TABLE and ALTER TABLE.
+	// Policies validates the placement options of CREATE TABLE and ALTER TABLE.
 	Policies bind.Policies
-	Clock    execute.Clock // nil: the system's
-	// Locks are the advisory ones; nil: they are refused.
+	Clock    execute.Clock // nil means the system clock
+	// Locks provides advisory locks. If it is nil, the advisory lock functions are rejected.
 	Locks *advisory.Locks
-	// Channels are those of LISTEN and NOTIFY; nil: these are refused.
+	// Channels provides LISTEN and NOTIFY. If it is nil, those statements are rejected.
 	Channels *notify.Channels
-	// Peers are the sessions of all nodes; nil: those of this node are known, and get no signals.
+	// Peers provides access to the sessions of all nodes. If it is nil, only this node's sessions are visible, and
+	// no session can be signaled.
 	Peers Peers
 }
 
@@ -115,10 +119,10 @@ type Backend struct {
 
 type systemClock struct{}
 
-// Now is the system's time.
+// Now returns the system time.
 func (systemClock) Now() time.Time { return time.Now() }
 
-// New makes a backend. Executor, Catalog and Policies are needed.
+// New creates a Backend. deps.Executor, deps.Catalog and deps.Policies are required.
 func New(cfg Config, deps Dependencies) (*Backend, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -144,7 +148,7 @@ func New(cfg Config, deps Dependencies) (*Backend, error) {
 	return b, nil
 }
 
-// newSession makes a session that nobody is logged in to yet.
+// newSession creates a session that is not logged in yet.
 func (b *Backend) newSession(start session.Startup) (*Session, error) {
 	s := &Session{
 		backend: b, start: start, temporary: temporary{schema: b.temporarySchema(start.PID)}, disk: b.cfg.Disk.Account(),
@@ -168,8 +172,8 @@ func (b *Backend) newSession(start session.Startup) (*Session, error) {
 	return s, nil
 }
 
-// openInternal starts a session for the node's own work in a database. It acts as the bootstrap role without a login, so
-// nothing that is set for roles or databases holds for it.
+// openInternal starts a session for the node's background work in a database. The session acts as the bootstrap
+// role without logging in, so per-role and per-database settings do not apply to it.
 func (b *Backend) openInternal(database object.OID) (*Session, error) {
 	s, err := b.newSession(session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase()})
 	if err != nil {
@@ -197,10 +201,11 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	s.refresh()
 	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.login, start.Database) {
 		if name == catalog.ShareSetting {
-			s.resets[name] = value // to be shown
+			s.resets[name] = value // only for display
 			continue
 		}
-		// One that is not right any more is passed over, as nobody could log in to change it.
+		// Ignore a stored setting that is no longer valid. An error here would prevent the login that is needed to
+		// fix it.
 		_ = s.startOption(name, value)
 	}
 	for name, value := range start.Options {
@@ -214,7 +219,7 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	return s, nil
 }
 
-// startOption takes a parameter that the session begins with, which is what RESET goes back to.
+// applyStartupOption sets the initial value of a parameter, which is also the value that RESET restores.
 func (s *Session) startOption(name, value string) error {
 	known, key := settings.Find(name)
 	if known == nil {
@@ -228,7 +233,7 @@ func (s *Session) startOption(name, value string) error {
 		return err
 	}
 	if known.Mode {
-		return nil // there is no transaction
+		return nil // no transaction has started yet
 	}
 	kept, err := s.readSetting(known, value)
 	if err == nil && known.Identity {

@@ -13,22 +13,24 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// planSettings are the settings that a plan depends on: literals and names are read with them, and joins chosen.
+// planSettings holds the settings that a plan depends on. They affect literal parsing, name resolution and the
+// choice of join methods.
 type planSettings struct {
-	format   string // datum.Format.Text
+	format   string // result of datum.Format.Text
 	database string
-	path     string // searchPath.key
+	path     string // copy of searchPath.key
 	disabled optimize.Disabled
 }
 
-// planKey is what plans are kept by.
+// planKey is the key of the plan cache.
 type planKey struct {
 	text     string
-	params   string // the declared types
+	params   string // the declared parameter types, encoded by paramsKey
 	settings planSettings
-	cursor   bool // of DECLARE: its rows tell where they come from
-	// security is plan.Plan.Security where there is row level security. What is kept without it is a
-	// plan for whomever: it tells which tables the statement is about.
+	cursor   bool // true for DECLARE, whose rows carry their source keys
+	// security is plan.Plan.Security if the plan uses row-level security. The entry with an empty security field
+	// may hold a plan for any role. That plan identifies the statement's tables, from which the session computes
+	// its own security key.
 	security string
 }
 
@@ -44,12 +46,12 @@ func paramsKey(types []datum.Type) string {
 	return string(b)
 }
 
-// planCache keeps plans for all sessions of a node, and what is known of the shapes of
-// statements (see parameterize.go), the most recently used ones of each.
+// planCache holds two LRU caches that all sessions of a node share: one for plans, and one for the parameters of
+// statement fingerprints (see parameterize.go).
 type planCache struct {
-	maxText int // of a statement whose plan is kept, bytes
+	maxText int // maximum length of a cacheable statement, in bytes
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	plans  *recent[planKey, *plan.Plan]
 	shapes *recent[string, []parameter]
 }
@@ -62,10 +64,10 @@ func newPlanCache(plans, bytes int) *planCache {
 	}
 }
 
-// get returns a plan that is valid for the snapshot, or nil. One that is not is
-// forgotten.
+// get returns the cached plan if it is valid for the catalog snapshot, and nil otherwise. It evicts an invalid
+// plan.
 func (c *planCache) get(key planKey, snap *catalog.Snapshot) *plan.Plan {
-	if len(key.text) > c.maxText { // it would take long to hash
+	if len(key.text) > c.maxText { // never cached, and slow to hash
 		return nil
 	}
 	c.mu.Lock()
@@ -78,12 +80,12 @@ func (c *planCache) get(key planKey, snap *catalog.Snapshot) *plan.Plan {
 	return p
 }
 
-// put keeps a plan, and reports whether it is one that can be kept.
+// put caches a plan. It reports false if the plan is not cacheable or is too large.
 func (c *planCache) put(key planKey, p *plan.Plan) bool {
 	if !p.Cacheable || len(key.text)+len(p.Params)*paramSize > c.maxText || p.ConstantBytes > 16*int64(c.maxText) || p.GrownBytes > 128*int64(c.maxText) {
 		return false
 	}
-	// The plan is a part of what planning takes.
+	// Estimate the size of the plan as a fraction of the memory that planning needs.
 	size := int(dialect.Weight(context.Background(), key.text)/4+planWeight(p)) + len(p.Params)*paramSize
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,7 +97,7 @@ func (c *planCache) put(key planKey, p *plan.Plan) bool {
 	return true
 }
 
-// first reports whether a key is seen for the first time, and remembers it.
+// markFirstSeen records a key and reports whether the cache had not seen it before.
 func (c *planCache) first(key planKey) bool {
 	if len(key.text) > c.maxText {
 		return true
@@ -109,7 +111,7 @@ func (c *planCache) first(key planKey) bool {
 	return !seen
 }
 
-// parameters returns those of a shape; nil if it is not known.
+// parameters returns the parameters of a statement fingerprint, or nil if the fingerprint is not cached.
 func (c *planCache) parameters(shape string) []parameter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,7 +119,7 @@ func (c *planCache) parameters(shape string) []parameter {
 	return ps
 }
 
-// know keeps the parameters of a shape.
+// putParameters caches the parameters of a statement fingerprint.
 func (c *planCache) know(f *shaped) {
 	size := len(f.shape.Text) + len(f.parameters)*paramSize
 	if size > c.maxText {
@@ -128,12 +130,12 @@ func (c *planCache) know(f *shaped) {
 	c.shapes.put(f.shape.Text, f.parameters, size)
 }
 
-// recent keeps values, the most recently used ones, bounded by number and by size.
+// lruCache is a least-recently-used cache that is limited by number of entries and by total size.
 type recent[K comparable, V any] struct {
 	most, mostSize int
 
 	byKey map[K]*list.Element
-	order *list.List // of *sized, the most recently used in front
+	order *list.List // list of *lruEntry, most recently used first
 	size  int
 }
 
@@ -173,8 +175,8 @@ func (r *recent[K, V]) remove(key K) {
 	}
 }
 
-// valid reports whether the names of a plan's statement mean what they did when it was made, and
-// the tables are current.
+// planIsValid reports whether a plan can be used with a catalog snapshot: its names must still resolve to the same
+// objects, and their versions must be unchanged.
 func valid(p *plan.Plan, snap *catalog.Snapshot) bool {
 	for _, ref := range p.Schemas {
 		if now := snap.SchemaByID(ref.ID); now == nil || now.Version != ref.Version {

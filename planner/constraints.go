@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// setConstraints is SET CONSTRAINTS.
+// setConstraints executes SET CONSTRAINTS.
 func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
 	alone := s.tx.block != explicit && s.tx.block != together
 	if alone {
@@ -36,13 +36,14 @@ func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) er
 	return s.join().SetConstraints(ctx, keys, st.Deferred)
 }
 
-// namedConstraint is a constraint that SET CONSTRAINTS may be about.
+// namedConstraint is a constraint that matches a name in SET CONSTRAINTS.
 type namedConstraint struct {
 	oid        object.OID
 	deferrable bool
 }
 
-// constraintsNamed are those of a name in the first schema of the search path that has any.
+// constraintsNamed returns the constraints with the given name from the first schema in the search path that has
+// any.
 func (s *Session) constraintsNamed(n ast.TableName) (list []namedConstraint, err error) {
 	snap := s.catalog()
 	schemas := s.now.path.schemas

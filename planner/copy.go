@@ -19,30 +19,30 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// copyInput is the data that the client of COPY FROM sends. It is kept as long as the statement runs,
-// because that may have to be started again.
+// copyInput buffers the data that the client sends for COPY FROM. The data is retained until the statement ends,
+// because the statement may have to be restarted.
 type copyInput struct {
 	client session.Copier
-	tell   func(pgcatalog.Copying) // how far it is
+	tell   func(pgcatalog.Copying) // publishes the progress of the COPY
 	copy   *plan.Copy
 	held   memory.Hold
-	blocks [][]byte     // the first of the data
-	space  *spill.Space // nil: there is no disk
-	rest   *spill.Run   // what came behind blocks; nil: nothing
-	asked  bool         // the client was asked for data
+	blocks [][]byte     // the beginning of the data, held in memory
+	space  *spill.Space // nil if spilling to disk is not configured
+	rest   *spill.Run   // the data after blocks, on disk; nil if there is none
+	asked  bool         // true once the client has been asked to send data
 	ended  bool
-	reader *copydata.Reader // of the last start
-	format datum.Format     // of the reader
-	row    memory.Hold      // for the values of the row at hand
+	reader *copydata.Reader // reader of the current attempt
+	format datum.Format     // format that reader uses
+	row    memory.Hold      // memory for the values of the current row
 }
 
-// copyBlock is how much of the data is kept together. What comes behind copyBlocks of them is kept on disk.
+// COPY data is buffered in memory in blocks of copyBlockBytes. Data beyond maxCopyBlocks blocks spills to disk.
 const (
 	copyBlock  = 64 << 10
 	copyBlocks = 16
 )
 
-// copier is the client, if it takes part in COPY.
+// copier returns the client's COPY interface, or an error if the client does not support COPY.
 func (s *Session) copier() (session.Copier, error) {
 	c, ok := s.start.Client.(session.Copier)
 	if !ok {
@@ -51,7 +51,7 @@ func (s *Session) copier() (session.Copier, error) {
 	return c, nil
 }
 
-// receives has the rows of a COPY FROM come from the client.
+// attachCopyInput returns a copy of settings that reads the input rows of a COPY FROM from the client.
 func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.Settings, error) {
 	if r.input == nil {
 		client, err := r.s.copier()
@@ -62,8 +62,8 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 		r.input.space = r.s.disk.Space(&r.input.held)
 	}
 	if r.input.asked && !slices.Equal(r.input.copy.Columns, c.Columns) {
-		r.s.fix() // another start would find the same
-		return nil, pgerror.New(pgerror.SerializationFailure, "a table was changed while its rows were sent").
+		r.s.fix() // a replay would fail in the same way
+		return nil, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being sent").
 			WithDetail("The statement changed nothing.").WithHint("Try again.")
 	}
 	r.input.copy = c
@@ -72,7 +72,7 @@ func (r *running) receives(c *plan.Copy, settings *execute.Settings) (*execute.S
 	return &copied, nil
 }
 
-// open reads the rows, from the first.
+// open returns an iterator over the rows that starts at the first row.
 func (in *copyInput) open(f *datum.Format) operator.Rows {
 	rows := &copyRows{in: in, blocks: in.blocks, done: pgcatalog.Copying{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
 	if in.rest != nil {
@@ -85,12 +85,13 @@ func (in *copyInput) open(f *datum.Format) operator.Rows {
 	return rows
 }
 
-// copyRows reads what was received, and then receives more.
+// copyRows iterates over the rows of a COPY FROM. It reads the buffered data first and then receives more from the
+// client.
 type copyRows struct {
-	ctx    context.Context // of Next
+	ctx    context.Context // context of the current call of Next
 	in     *copyInput
-	blocks [][]byte      // that are left to be read
-	rest   *spill.Reader // nil: nothing is left there
+	blocks [][]byte      // in-memory blocks that have not been read yet
+	rest   *spill.Reader // nil if no spilled data remains to be read
 	done   pgcatalog.Copying
 }
 
@@ -110,7 +111,7 @@ func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // Spend implements datum.Meter.
 func (r *copyRows) Spend(int64) error { return context.Cause(r.ctx) }
 
-// Close keeps the data for another start.
+// Close closes the iterator but retains the buffered data for a restart.
 func (r *copyRows) Close() {
 	r.in.row.Release()
 	if r.rest != nil {
@@ -118,7 +119,7 @@ func (r *copyRows) Close() {
 	}
 }
 
-// counted is more, and tells others what was read before.
+// nextChunkWithProgress publishes the progress so far and then calls nextChunk.
 func (r *copyRows) counted(ctx context.Context) ([]byte, error) {
 	r.in.tell(r.done)
 	b, err := r.more(ctx)
@@ -126,7 +127,8 @@ func (r *copyRows) counted(ctx context.Context) ([]byte, error) {
 	return b, err
 }
 
-// more returns the next piece of the data: what an earlier start has received, and then what the client sends.
+// nextChunk returns the next chunk of data. It returns the data that earlier attempts buffered before it reads from
+// the client.
 func (r *copyRows) more(ctx context.Context) ([]byte, error) {
 	if len(r.blocks) > 0 {
 		b := r.blocks[0]
@@ -143,7 +145,7 @@ func (r *copyRows) more(ctx context.Context) ([]byte, error) {
 	return r.in.receive(ctx)
 }
 
-// receive keeps and returns the next piece that the client sends. The error is io.EOF behind the last.
+// receive reads the next chunk from the client, buffers it and returns it. It returns io.EOF after the last chunk.
 func (in *copyInput) receive(ctx context.Context) ([]byte, error) {
 	if in.ended {
 		return nil, io.EOF
@@ -183,7 +185,7 @@ func (in *copyInput) keep(ctx context.Context, b []byte) error {
 	return nil
 }
 
-// locate says in an error which part of the data it is about.
+// addErrorContext adds the line and column of the COPY data to an error.
 func (in *copyInput) locate(env *expr.Env, err error) error {
 	e := pgerror.As(err)
 	if in == nil || in.reader == nil || e == nil || e.Where != "" ||
@@ -192,7 +194,7 @@ func (in *copyInput) locate(env *expr.Env, err error) error {
 	}
 	located := *e
 	switch {
-	case e.Code == pgerror.ForeignKeyViolation: // found behind the statement
+	case e.Code == pgerror.ForeignKeyViolation: // detected only at the end of the statement
 		return err
 	case e.Code == pgerror.UniqueViolation:
 		located.Where = in.reader.Line(in.copy.Table)
@@ -204,7 +206,8 @@ func (in *copyInput) locate(env *expr.Env, err error) error {
 	return &located
 }
 
-// chooseDomain finds the column whose domain has refused the row: its conditions are tested with those of the table.
+// findDomainViolation finds the column whose domain rejected the current row, and selects it for the error context.
+// The column is not known otherwise, because domain constraints are checked together with the table's constraints.
 func (in *copyInput) chooseDomain(env *expr.Env) {
 	for i, v := range in.reader.Row() {
 		if in.copy.Targets[i].CheckDomain(env, v) != nil {
@@ -214,7 +217,7 @@ func (in *copyInput) chooseDomain(env *expr.Env) {
 	}
 }
 
-// release forgets the data.
+// release frees the buffered data. in may be nil.
 func (in *copyInput) release() {
 	if in != nil {
 		in.blocks, in.rest, in.reader = nil, nil, nil
@@ -244,7 +247,7 @@ func (r *running) copyOut(ctx context.Context) (session.Completion, error) {
 		}
 		start = nil
 	}
-	// The start of the binary format is sent with what follows it.
+	// The header of the binary format is sent in the same message as the first row or the trailer.
 	begin := func(b []byte) []byte {
 		b = append(b, start...)
 		start = nil

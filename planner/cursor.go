@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// declare is DECLARE. The cursor is a portal whose query begins now: it shows the
-// state that its transaction sees at this moment, whatever comes after. It is in a text.
+// declare executes DECLARE. It creates a portal and starts its query immediately, so the cursor shows the state
+// that the transaction sees now, regardless of later changes. source is the full text of the DECLARE statement.
 func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source string) error {
 	switch {
 	case d.Scroll && d.NoScroll:
@@ -56,7 +56,7 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 	p.run = running{s: s, st: st, columns: st.about.Columns}
 	err = p.run.start(ctx)
 	if err == nil {
-		err = p.run.peek(ctx) // the first row fixes the state that is shown
+		err = p.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
 	if err != nil {
 		s.dropPortal(p)
@@ -64,7 +64,7 @@ func (s *Session) declare(ctx context.Context, d *ast.DeclareCursor, source stri
 	return err
 }
 
-// errCursorLocks refuses FOR UPDATE and its kin for cursors that keep their rows.
+// errCursorLocks returns the error for a locking clause such as FOR UPDATE in a WITH HOLD or SCROLL cursor.
 func errCursorLocks(d *ast.DeclareCursor) error {
 	what, kind := "CURSOR WITH HOLD", "Holdable"
 	if !d.Hold {
@@ -75,7 +75,8 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 		WithDetail("%s cursors must be READ ONLY.", kind)
 }
 
-// checkNoCursor refuses to alter, index, empty or drop a table that a cursor of the transaction reads.
+// checkNoCursor fails if the statement alters, indexes, truncates or drops a table that an open cursor of the
+// transaction reads.
 func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 	var tables []catalog.TableRef
 	switch root := p.Root.(type) {
@@ -99,7 +100,8 @@ func (s *Session) checkNoCursor(p *plan.Plan, tree ast.Statement) error {
 	return nil
 }
 
-// needsUnused reports whether a statement that gives a table a new descriptor is refused under a cursor. Names and policies may change.
+// conflictsWithCursor reports whether a statement that changes a table's descriptor must be rejected while a cursor
+// reads the table. Renames and changes to policies are allowed.
 func needsUnused(tree ast.Statement) bool {
 	if alter, ok := tree.(*ast.AlterTable); ok {
 		switch alter.Actions[0].(type) {
@@ -112,7 +114,7 @@ func needsUnused(tree ast.Statement) bool {
 	return indexes
 }
 
-// closeCursor is CLOSE.
+// closeCursor executes CLOSE.
 func (s *Session) closeCursor(st *ast.CloseCursor) (string, error) {
 	if st.All {
 		s.closeAllPortals()
@@ -130,7 +132,7 @@ func errNoCursor(name string) error {
 	return pgerror.New(pgerror.InvalidCursorName, "cursor \"%s\" does not exist", name)
 }
 
-// fetch is FETCH, or MOVE of a cursor.
+// fetch executes FETCH or the cursor form of MOVE.
 func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
 	s := r.s
 	p := s.portals[f.Cursor]
@@ -148,7 +150,7 @@ func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
 	if p.scroll != nil {
 		return r.scroll(ctx, p, f)
 	}
-	if f.Move && f.Count == 0 && !f.All && f.Direction != ast.Absolute { // is there a row?
+	if f.Move && f.Count == 0 && !f.All && f.Direction != ast.Absolute { // MOVE 0 reports whether the cursor is on a row
 		n := 0
 		if p.onRow() {
 			n = 1
@@ -183,7 +185,7 @@ func (r *running) fetch(ctx context.Context, f *ast.Fetch) error {
 	return nil
 }
 
-// scroll is FETCH, or MOVE, of a cursor that can go back.
+// fetchScrollable executes FETCH or MOVE for a SCROLL cursor.
 func (r *running) scroll(ctx context.Context, p *portal, f *ast.Fetch) error {
 	rows, err := p.scroll.fetch(ctx, f)
 	if err != nil {
@@ -198,12 +200,11 @@ func (r *running) scroll(ctx context.Context, p *portal, f *ast.Fetch) error {
 	return nil
 }
 
-// onRow reports whether the portal stands on a row: not before the first, and not
-// behind the last.
+// onRow reports whether the portal is positioned on a row, rather than before the first row or after the last.
 func (p *portal) onRow() bool { return p.run.count > 0 && !p.done }
 
-// forward turns a direction into rows to skip and rows to show. Cursors go forward
-// only: what would go back, or show the present row again, is 55000.
+// forwardRange converts a FETCH on a forward-only cursor to the number of rows to skip and the number to return. It
+// fails with 55000 if the FETCH would move backward or return the current row again.
 func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
 	back := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cursor can only scan forward").
 		WithHint("Declare it with SCROLL option to enable backward scan.")
@@ -240,7 +241,7 @@ func (p *portal) forward(f *ast.Fetch) (skip, want int64, err error) {
 	return 0, 0, back
 }
 
-// fetched is the result of a FETCH: rows of a portal.
+// fetchResult is the result of a FETCH. It pulls its rows from the cursor's portal.
 type fetched struct {
 	s      *Session
 	name   string
@@ -273,7 +274,7 @@ func (f *fetched) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row[:len(p.about.Columns)], true, nil
 }
 
-// skip passes rows.
+// skip discards the next n rows.
 func (f *fetched) skip(ctx context.Context, n int64) error {
 	left := f.left
 	f.left = n
@@ -290,8 +291,8 @@ func (f *fetched) skip(ctx context.Context, n int64) error {
 	return nil
 }
 
-// Tag counts the rows.
+// Tag returns the command tag with the row count.
 func (f *fetched) Tag(rows int64) string { return "FETCH " + strconv.FormatInt(rows, 10) }
 
-// Close leaves the portal where it is.
+// Close does nothing. The portal stays open at its current position.
 func (f *fetched) Close() {}

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// cursorKey serves WHERE CURRENT OF: a column of the primary key that a table's row has which a cursor stands on.
+// cursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row that the cursor is
+// positioned on.
 func (s *Session) cursorKey(name, table string, oid uint32, column int) (datum.Datum, error) {
 	p := s.portals[name]
 	if p == nil {
@@ -43,7 +44,8 @@ func (s *Session) cursorKey(name, table string, oid uint32, column int) (datum.D
 	return row[at.Column+column], nil
 }
 
-// positionIn finds a table among those that a cursor can be changed through, and says how often it is there.
+// positionIn looks up a table among those that WHERE CURRENT OF can update through a cursor's plan. count is the
+// number of times that the table occurs.
 func positionIn(p *plan.Plan, table object.OID) (at plan.Position, count int) {
 	if p == nil {
 		return at, 0

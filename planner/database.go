@@ -16,7 +16,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// databaseViews are newest catalogs as databases have them, which sessions share.
+// databaseCatalogCache caches the latest catalog snapshot filtered to each database. All sessions of a node share
+// it.
 type databaseViews struct {
 	mu    sync.Mutex
 	views map[object.OID]databaseView // guarded by mu
@@ -38,19 +39,21 @@ func (v *databaseViews) view(whole *catalog.Snapshot, database object.OID) *cata
 	return in
 }
 
-// findTimeout bounds how long a login asks the oracle for a database that the node does not know.
+// databaseLookupTimeout limits how long a login waits for the oracle if the node does not know the requested
+// database.
 const findTimeout = time.Second
 
-// firstDatabase is what sessions of other databases call the first one.
+// firstDatabase returns the name of the cluster's first database, as sessions in other databases see it.
 func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog.MaintenanceDatabase) }
 
-// findDatabase finds the database that the client names. The first one goes by every name that no other one has,
-// unless the configuration names it. Those that tools rely on are made when they are first asked for.
+// findDatabase resolves the database that the client requested. Unless Config.Database is set, any unknown name
+// refers to the first database. The maintenance and template databases, which tools rely on, are created on first
+// use.
 func (s *Session) findDatabase(ctx context.Context) error {
 	known, name := s.backend.deps.Catalog, s.start.Database
 	first := s.backend.cfg.Database
 	if known.Catalog().DatabaseNamed(name) == nil && name != first {
-		ctx, cancel := context.WithTimeout(ctx, findTimeout) // it may be new
+		ctx, cancel := context.WithTimeout(ctx, findTimeout) // the database may have just been created
 		defer cancel()
 		_ = known.Refresh(ctx)
 	}
@@ -68,7 +71,8 @@ func (s *Session) findDatabase(ctx context.Context) error {
 	return nil
 }
 
-// makeDatabase makes the database that the client names, for the bootstrap role. Another client may be first.
+// makeDatabase creates the database that the client requested, owned by the bootstrap role. It also succeeds if
+// another client creates the database concurrently.
 func (s *Session) makeDatabase(ctx context.Context) error {
 	b, name := s.backend, s.start.Database
 	maker, err := b.openInternal(0)
@@ -85,7 +89,8 @@ func (s *Session) makeDatabase(ctx context.Context) error {
 	return cmp.Or[error](err, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name))
 }
 
-// checkUnused refuses to drop or to rename a database that others are in. FORCE ends their sessions.
+// checkDatabaseUnused fails if the statement drops or renames a database that other sessions are connected to. With
+// FORCE, it terminates those sessions instead.
 func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 	name, force := "", false
 	switch t := tree.(type) {
@@ -100,7 +105,7 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 		return nil
 	}
 	of, refused := s.known().DatabaseNamed(name), func(n catalog.Need) bool { return s.actor().Refuse(&n) != nil }
-	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.Needs, refused) { // nobody's session ends for a statement that is refused
+	if of == nil || s.tx.readOnly || slices.ContainsFunc(p.Needs, refused) { // do not terminate sessions for a statement that will be rejected
 		return nil
 	}
 	others, err := s.sessionsIn(of.OID)
@@ -123,10 +128,11 @@ func (s *Session) checkUnused(p *plan.Plan, tree ast.Statement) error {
 	return err
 }
 
-// leaveTimeout is how long the sessions of a database are waited for: their clients may just have left.
+// sessionExitTimeout is how long DROP DATABASE and ALTER DATABASE ... RENAME wait for other sessions to exit. Their
+// clients may have just disconnected.
 const leaveTimeout = 2 * time.Second
 
-// sessionsIn are those of all nodes that are in a database.
+// sessionsIn returns the sessions on all nodes that are connected to a database.
 func (s *Session) sessionsIn(database object.OID) ([]pgcatalog.Activity, error) {
 	list, err := s.listActivity()
 	return slices.DeleteFunc(list, func(a pgcatalog.Activity) bool { return a.DatabaseOID != database }), err

@@ -8,10 +8,11 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// blockSavepoint is the savepoint of a block that handles errors. No client can write its name.
+// blockSavepoint names the savepoint of a DO block that has exception handlers. The NUL byte prevents clients from
+// using the same name.
 const blockSavepoint = "\x00block"
 
-// do is DO. Its statements are executed as in a transaction of the client's.
+// do executes DO. The statements of the block run as if they were in an explicit transaction.
 func (s *Session) do(ctx context.Context, d *ast.Do) error {
 	s.fix()
 	kind, alone := s.tx.block, s.alone
@@ -26,7 +27,8 @@ func (s *Session) do(ctx context.Context, d *ast.Do) error {
 	return s.doBlock(ctx, &d.Body)
 }
 
-// doBlock executes a block. Where it handles an error, what it has done until then is taken back.
+// doBlock executes a block. If a handler catches an error, the block's changes are rolled back before the handler
+// runs.
 func (s *Session) doBlock(ctx context.Context, b *ast.Block) error {
 	if len(b.Handlers) == 0 {
 		return s.doSteps(ctx, b.Steps)
@@ -99,7 +101,7 @@ func (s *Session) doStep(ctx context.Context, step *ast.BlockStep) error {
 	return nil
 }
 
-// doSQL executes a statement of a block. holds says that it has returned true.
+// doSQL executes one SQL statement of a block. holds reports whether the statement returned true.
 func (s *Session) doSQL(ctx context.Context, text string) (holds bool, err error) {
 	st := &statement{text: text}
 	if err := s.analyze(ctx, st); err != nil {
@@ -126,7 +128,8 @@ func (s *Session) doSQL(ctx context.Context, text string) (holds bool, err error
 	}
 }
 
-// inBlock is an error whose position is one in a statement of a block, of which the client knows nothing.
+// withoutPosition removes the position from an error. The position refers to a statement inside the block, so it
+// would be meaningless to the client.
 func inBlock(err error) error {
 	e := pgerror.As(err)
 	if e == nil || e.Position == 0 {

@@ -1,5 +1,5 @@
-// Package planner is the SQL session: it implements internal/session for the
-// protocol layer on top of the packages below it.
+// Package planner implements SQL sessions. It provides the interfaces of internal/session to the protocol layer,
+// and builds on its subpackages.
 //
 //	executor, err := execute.New(execute.Config{}, dependencies)
 //	backend, err := planner.New(planner.Config{}, planner.Dependencies{
@@ -7,93 +7,103 @@
 //	})
 //	server, err := pgwire.New(pgwire.Config{}, backend)
 //
-// A statement's text goes through package dialect (text to tree), bind (tree to
-// plan) and execute (plan to rows). Plans of SELECT, INSERT, UPDATE, DELETE and
-// MOVE are kept by their text, the types of their parameters and the settings
-// that literals are read with; all sessions of a node share them. Statements
-// without parameters that differ in nothing but literals have one plan, with parameters in
-// the literals' places: the text that it is kept by has marks there (parameterize.go). A plan is used
-// as long as the tables that it was made against have the same versions. When a
-// partition knows a newer version, the statement is planned anew and started
-// again: the client sees nothing of it.
+// A statement passes through the packages dialect (text to syntax tree), bind (syntax tree to plan) and execute
+// (plan to rows).
+//
+// All sessions of a node share a cache of plans for SELECT, INSERT, UPDATE, DELETE and MOVE. The cache key is the
+// statement text, the parameter types and the settings that affect how literals are parsed. Statements that have no
+// parameters and differ only in their literals share one plan, in which parameters replace the literals (see
+// parameterize.go).
+//
+// A plan stays valid as long as the descriptor versions of its tables do not change. If a partition knows a newer
+// version, the statement is replanned and restarted, which the client does not notice.
 //
 // # Prepared statements and portals
 //
-// They follow PostgreSQL: SQL's PREPARE shares the names of Parse, and DECLARE those
-// of Bind. A portal holds the running query: rows are pulled from it, so one that is
-// not asked goes no further, and it shows the state that its transaction saw when it
-// began. It ends with its transaction, or with the savepoint that it was made behind.
-// A cursor goes back only with SCROLL, for which it keeps its rows. The number of
-// statements and portals is bounded (Config), and what they take is the session's memory.
+// Prepared statements and portals work as in PostgreSQL. PREPARE shares a namespace with the Parse message, and
+// DECLARE shares one with the Bind message.
+//
+// A portal holds a running query. Rows are pulled from it, so the query makes progress only while the client
+// fetches. It shows the state that its transaction saw when the query began. A portal is closed when its
+// transaction ends, or on rollback to an earlier savepoint. Only a SCROLL cursor can move backward; it buffers its
+// rows for that purpose.
+//
+// Config limits the number of statements and portals, and their memory is charged to the session.
 //
 // # Transactions
 //
-// A transaction is the client's, from BEGIN to COMMIT, or an implicit one: the
-// statements of a simple query, or what is executed up to a Sync. BEGIN and COMMIT
-// among such statements split them as in PostgreSQL. An error ends an implicit
-// transaction; one of the client's answers nothing from then on (25P02) but its end,
-// or ROLLBACK TO. What was written since is dropped at once, and locks are given up
-// at once where there is no savepoint.
+// A transaction is explicit (from BEGIN to COMMIT) or implicit. An implicit transaction consists of the statements
+// of a simple query, or of the statements executed up to a Sync. BEGIN and COMMIT among those statements split them
+// as in PostgreSQL.
 //
-// The default isolation level is READ COMMITTED: each statement sees the newest state at one
-// instant, and the rows that it has read are not validated later. READ UNCOMMITTED is the same.
-// SERIALIZABLE and REPEATABLE READ transactions are strictly serializable. SHOW
-// transaction_isolation returns the level that was asked for. BEGIN sends nothing: serializable reads are
-// noted, writes are kept in this session, and COMMIT is one command that checks and
-// writes (package execute). A serializable READ ONLY transaction reads one snapshot instead, and meets no
-// conflicts. SELECT ... FOR UPDATE locks at once; a session that ends, for whatever
-// reason, gives up its locks.
+// An error rolls back an implicit transaction. After an error in an explicit transaction, every statement fails
+// with 25P02, except for ROLLBACK TO and statements that end the transaction. Writes since the last savepoint are
+// discarded immediately. If there is no savepoint, locks are released immediately too.
 //
-// A statement that is alone in its implicit transaction is not part of any: it is one
-// command, and tried again where it meets others, so that its client sees no conflict
-// that another try can solve. So is one that reads no tables. The statements of a
-// transaction that meets a conflict are executed again, too, a bounded number of times and for
-// a bounded time, and it goes on where they tell their client what it was told: writes, and reads
-// of what has not changed. Otherwise the error is 40001, of the statement that finds the
-// conflict or of COMMIT. Not executed again are transactions with cursors, SQL's EXECUTE,
-// settings that change between statements, currval or lastval, more than 1024 statements or 10,000
-// rows of one.
+// The default isolation level is READ COMMITTED: each statement sees a consistent snapshot of the latest state, and
+// the rows that it read are not validated later. READ UNCOMMITTED behaves the same. SERIALIZABLE and REPEATABLE
+// READ transactions are strictly serializable. SHOW transaction_isolation returns the level that the client
+// requested.
 //
-// Schema changes, TRUNCATE, GRANT and changes of roles are part of transactions: from the first
-// on the session knows the catalog as its transaction has changed it (Session.known), and others see
-// it when that is committed. Such a transaction is not executed again.
+// BEGIN sends nothing to the cluster. The session records serializable reads and buffers writes, and COMMIT is a
+// single command that validates and writes (see package execute). A serializable READ ONLY transaction reads from
+// one snapshot instead, and never conflicts. SELECT ... FOR UPDATE takes its locks immediately. A session releases
+// its locks when it ends, for any reason.
 //
-// Changes of placement policies and partitions, and MOVE, are always
-// transactions of their own: they go through the oracle, in many steps that others see.
-// Within a client's transaction they are 25001. Among the statements of an implicit one
-// they may stand: what was before is committed first, what follows is another
-// transaction, and the detail of a later error says how many statements have taken
-// effect. SHOW PLACEMENT HISTORY asks the oracle, and is part of no transaction.
+// A statement that is alone in its implicit transaction runs as a single command, without a transaction object. So
+// does a statement that reads no tables. The command is retried after a conflict, so the client never sees a
+// conflict that a retry can resolve.
 //
-// Settings follow PostgreSQL: SET ends with a transaction, or a savepoint, that is
-// rolled back, SET LOCAL with any. statement_timeout bounds COMMIT, too.
-// idle_in_transaction_session_timeout and idle_session_timeout end the connection.
-// PREPARE TRANSACTION is refused.
+// If a multi-statement transaction hits a conflict, the session replays its statements, within limits on attempts
+// and time. The transaction continues if the replay produces the results that the client has already received. That
+// is the case for writes, and for reads of unchanged data. Otherwise the statement that detected the conflict, or
+// COMMIT, fails with 40001. A transaction is not replayed if it uses cursors, SQL EXECUTE, currval or lastval,
+// changes settings between statements, has more than 1024 statements, or has a statement that returns more than
+// 10,000 rows.
 //
-// # What takes effect
+// DDL, TRUNCATE, GRANT and role changes are transactional. The session sees its own uncommitted catalog changes
+// (Session.currentCatalog), and other sessions see them after the commit. A transaction with catalog changes is not
+// replayed.
 //
-// 40001 means that the statement, or the transaction, did not take effect, 57P03 the same where
-// no majority can be reached, 40003 that this is unknown. Cancelling (57014) means no effect; a write or a COMMIT that was
-// under way when it was cancelled, or timed out, is 40003. What MOVE has moved stays
-// moved.
+// MOVE and changes to placement policies and partitions always run as standalone transactions, because the oracle
+// executes them in many steps that are visible to other sessions. In an explicit transaction they fail with 25001.
+// In an implicit transaction they are allowed: the preceding statements are committed first, and the following
+// statements form a new transaction. The detail of a later error reports how many statements have taken effect.
+// SHOW PLACEMENT HISTORY queries the oracle outside any transaction.
+//
+// Settings follow PostgreSQL. SET is undone if its transaction or savepoint is rolled back, and SET LOCAL lasts
+// until the transaction ends. statement_timeout also applies to COMMIT. idle_in_transaction_session_timeout and
+// idle_session_timeout close the connection. PREPARE TRANSACTION is rejected.
+//
+// # Effects of failed statements
+//
+// The SQLSTATE of an error shows whether the statement or transaction took effect:
+//
+//   - 40001: it did not take effect.
+//   - 57P03: it did not take effect, because no quorum could be reached.
+//   - 57014: it was canceled and did not take effect.
+//   - 40003: the outcome is unknown. This includes a write or COMMIT that was in flight when it was canceled or
+//     timed out.
+//
+// Objects that a failed MOVE has already moved are not moved back.
 //
 // # Settings
 //
-// SET, SHOW and RESET know the parameters that drivers use, and ssmr's own:
+// SET, SHOW and RESET support the parameters that drivers use. These parameters are specific to ssmr or behave
+// differently:
 //
-//	ssmr.read_consistency  strong (default), or stale: any replica answers reads
-//	ssmr.show_placement    off: the options of tables do not say how they are placed
-//	ssmr.max_staleness     how old a stale answer may be (default 10 s)
-//	ssmr.move_rate         objects that MOVE moves per second at most; 0: no bound
-//	ssmr.hint              text that placement policies are told
-//	work_mem               bytes of memory that a sort, a join, a DISTINCT or groups may take (64 MB,
-//	                       and at most Config.MaxWorkMem, which SET says); the rest goes
-//	                       to Config.Disk
+//	ssmr.read_consistency  strong (default), or stale to let any replica serve reads
+//	ssmr.show_placement    off omits placement from the options of tables
+//	ssmr.max_staleness     maximum age of a stale read (default 10 s)
+//	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
+//	ssmr.hint              text that is passed to placement policies
+//	work_mem               memory for one sort, join, DISTINCT or GROUP BY (default 64 MB).
+//	                       Config.MaxWorkMem caps it, and SET warns if the cap applies.
+//	                       Data beyond the limit spills to Config.Disk.
 //
 // # Memory
 //
-// A session takes from its client's account (session.Startup.Memory) before it allocates:
-// for texts while they are planned and executed, for prepared statements, the values of
-// portals, what a transaction keeps, and what executions hold. It has given back everything
-// when it is closed.
+// A session reserves memory from its client's account (session.Startup.Memory) before it allocates. This covers
+// statement texts during planning and execution, prepared statements, portal values, transaction state and running
+// executions. Closing the session releases all of it.
 package planner

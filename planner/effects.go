@@ -9,19 +9,23 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// effects are what functions have done to the session since a statement was started. They are taken back where it is
-// started over, since it calls the functions again. Calls on nil note nothing.
+// statementEffects records the side effects that function calls have had on the session since a statement started.
+// They are undone before the statement is restarted, because it will call the functions again. Its methods do
+// nothing on a nil receiver.
 type effects struct {
-	locked   map[advisory.Lock]int // for the session, and how often
-	unlocked bool                  // it has given up a lock that it has not taken itself
-	// notified says that it has called pg_notify; the transaction had so many events and steps then.
+	locked   map[advisory.Lock]int // session-level advisory locks acquired, with their counts
+	unlocked bool                  // the statement released a lock that it had not acquired itself
+	// notified is true if the statement called pg_notify. events and steps are the numbers of notification events
+	// and replay steps that the transaction had before the first call.
 	notified      bool
 	events, steps int
-	parameters    undo // what set_config has changed
-	// sequences and lastSequence are the session's when currval or lastval was first called; nil: none was.
+	parameters    undo // previous values of the parameters that set_config changed
+	// sequences and lastSequence save the session's sequence state from the first call of currval or lastval.
+	// sequences is nil if neither was called.
 	sequences    map[object.OID]int64
 	lastSequence object.OID
-	// signalled are the signals that were sent. They cannot be taken back, and are not repeated.
+	// signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
+	// does not send them again.
 	signalled map[sentSignal]bool
 }
 
@@ -80,20 +84,21 @@ func (e *effects) notify(events, steps int) {
 	}
 }
 
-// takeBackEffects is called before a statement is started over. It fails where that must not be.
+// undoEffects undoes the statement's side effects before a restart. It fails if the statement cannot be restarted
+// safely.
 func (r *running) takeBackEffects() error {
 	s, done := r.s, r.effects
 	r.effects = effects{signalled: done.signalled}
-	if done.unlocked { // others may have had the lock since
-		return pgerror.New(pgerror.SerializationFailure, "a statement that has given up an advisory lock cannot be started over").
-			WithDetail("It has changed no rows.")
+	if done.unlocked { // another session may have held the lock in the meantime
+		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
+			WithDetail("The statement did not change any rows.")
 	}
 	for lock, times := range done.locked {
 		for range times {
 			s.advisoryUnlock(lock)
 		}
 	}
-	if r.st.cursor { // other statements may have come since it was declared
+	if r.st.cursor { // other statements may have run since DECLARE
 		return nil
 	}
 	s.takeBack(&done.parameters)

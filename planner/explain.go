@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// explainsPrepared returns the EXECUTE of an EXPLAIN EXECUTE; nil for other statements.
+// explainedExecute returns the EXECUTE inside an EXPLAIN EXECUTE, or nil for any other statement.
 func explainsPrepared(tree ast.Statement) *ast.Execute {
 	e, ok := tree.(*ast.Explain)
 	if !ok {
@@ -18,7 +18,7 @@ func explainsPrepared(tree ast.Statement) *ast.Execute {
 	return x
 }
 
-// explainPrepared becomes the EXPLAIN of the statement that x names, with the values of its parameters.
+// explainPrepared executes EXPLAIN for the prepared statement that x names, with x's arguments as parameter values.
 func (r *running) explainPrepared(ctx context.Context, x *ast.Execute) error {
 	st, params, err := r.prepared(ctx, x)
 	if err != nil {
@@ -35,7 +35,7 @@ func (r *running) explainPrepared(ctx context.Context, x *ast.Execute) error {
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	r.s.fix() // as for EXECUTE: the name may mean another statement later
+	r.s.fix() // as with EXECUTE, the name may later refer to another statement
 	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
 	return nil
 }

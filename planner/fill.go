@@ -11,12 +11,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// CREATE TABLE AS, CREATE MATERIALIZED VIEW and REFRESH are several statements: one that makes the
-// relation, or empties it, and an INSERT of what the query returns. They are one transaction.
+// CREATE TABLE AS, CREATE MATERIALIZED VIEW and REFRESH are compound statements. They run two substatements in one
+// transaction: the first creates or truncates the relation, and the second inserts the rows of the query.
 
-// So is CREATE SCHEMA with elements.
+// CREATE SCHEMA with schema elements is also a compound statement.
 
-// fills reports whether a statement is several.
+// isCompound reports whether a statement is executed as several substatements.
 func fills(tree ast.Statement) bool {
 	switch st := tree.(type) {
 	case *ast.CreateTableAs, *ast.RefreshView:
@@ -27,7 +27,8 @@ func fills(tree ast.Statement) bool {
 	return false
 }
 
-// fill executes such a statement. Alone, it is tried again where others have changed what it reads.
+// runCompound executes a compound statement. If the statement is alone in its transaction, it is retried after a
+// conflict.
 func (r *running) fill(ctx context.Context) error {
 	s := r.s
 	if !s.alone || s.tx.work != nil || s.tx.block == explicit {
@@ -78,10 +79,10 @@ func (r *running) fillOnce(ctx context.Context) error {
 		if tag, filled = made.plan.Tag, !st.Empty && create != nil && !create.Exists; st.Kind == ast.PlainTable {
 			into.Source = st.Query
 			if st.Execute != nil && create != nil && !create.Exists {
-				tag = "SELECT 0" // also WITH NO DATA: PostgreSQL begins to execute it
+				tag = "SELECT 0" // even WITH NO DATA, because PostgreSQL starts executing the query
 			}
 		}
-		if into.Table.Name = st.Name; filled { // the search path may lead to another table of the name
+		if into.Table.Name = st.Name; filled { // qualify the name, or the search path might find another table
 			into.Table.Name.Schema = r.s.known().SchemaName(create.Spec.Table.Schema)
 		}
 	case *ast.RefreshView:
@@ -110,8 +111,8 @@ func (r *running) fillOnce(ctx context.Context) error {
 	return nil
 }
 
-// insertRows executes the INSERT that fills a relation. The query of a materialized view is its owner's code, whoever
-// refreshes the view, so it runs as the owner in a restricted operation.
+// insertRows executes the INSERT that populates a relation. The query of a materialized view is its owner's code,
+// so it runs as the owner in a security-restricted operation, regardless of which role refreshes the view.
 func (r *running) insertRows(ctx context.Context, into *ast.Insert, owner object.RoleID) (in *filledPart, err error) {
 	if into.Source != nil { // CREATE TABLE AS
 		return r.part(ctx, into)
@@ -123,7 +124,7 @@ func (r *running) insertRows(ctx context.Context, into *ast.Insert, owner object
 	return in, err
 }
 
-// part executes one of the statements.
+// runSubstatement executes one substatement of a compound statement.
 func (r *running) part(ctx context.Context, tree ast.Statement) (*filledPart, error) {
 	in := running{s: r.s, st: &statement{tree: tree, deferred: true, offset: r.st.offset, declared: r.types}, params: r.params, partly: true}
 	defer in.close()
@@ -131,13 +132,13 @@ func (r *running) part(ctx context.Context, tree ast.Statement) (*filledPart, er
 		return nil, err
 	}
 	if in.plan == nil {
-		return nil, pgerror.New(pgerror.InternalError, "a part of a statement has no plan")
+		return nil, pgerror.New(pgerror.InternalError, "substatement has no plan")
 	}
 	r.execution = in.execution
 	return &filledPart{in.plan, in.result.Tag(0)}, nil
 }
 
-// filledPart is what became of a part.
+// substatementResult holds the plan and command tag of an executed substatement.
 type filledPart struct {
 	plan *plan.Plan
 	tag  string

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// setFunctions fills in what session functions answer.
+// setFunctions fills in the values and callbacks that session-dependent SQL functions use.
 func (s *Session) setFunctions() {
 	f := &s.functions
 	f.User, f.SessionUser, f.Database = s.now.acting.name, s.now.owner.name, s.start.Database
@@ -35,11 +35,11 @@ func (s *Session) currentSetting(name string) (string, bool) {
 	return s.shown(key)
 }
 
-// setConfig is set_config.
+// setConfig implements set_config.
 func (s *Session) setConfig(name, value string, local bool) (string, error) {
 	_, key := settings.Find(name)
 	if s.tx.work != nil {
-		if err := s.once(); err != nil { // what came before would be executed again with the new value
+		if err := s.once(); err != nil { // a replay would run earlier statements with the new value
 			return "", err
 		}
 	}
@@ -50,7 +50,7 @@ func (s *Session) setConfig(name, value string, local bool) (string, error) {
 	return v, nil
 }
 
-// sleep is pg_sleep.
+// sleep implements pg_sleep.
 func (s *Session) sleep(seconds float64) error {
 	if seconds <= 0 || s.ctx == nil {
 		return nil
@@ -66,7 +66,7 @@ func (s *Session) sleep(seconds float64) error {
 	}
 }
 
-// checkTable is ssmr.check_table.
+// checkTable implements ssmr.check_table.
 func (s *Session) checkTable(table uint32) ([]string, error) {
 	return s.backend.deps.Executor.CheckTable(s.ctx, object.OID(table), s.now.settings)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// holdCursors has cursors WITH HOLD outlive the transaction that is about to be committed: what they have not read
-// yet is read now.
+// holdCursors reads the remaining rows of all WITH HOLD cursors before a commit, so that the cursors can outlive
+// the transaction.
 func (s *Session) holdCursors(ctx context.Context) error {
 	for _, p := range s.portals {
 		if !p.hold || p.ofSession {
@@ -31,7 +31,7 @@ func (s *Session) holdCursors(ctx context.Context) error {
 	return nil
 }
 
-// finish reads all rows of a portal. They are given out later.
+// materialize reads the remaining rows of a portal into memory, to be returned later.
 func (p *portal) finish(ctx context.Context) error {
 	r := &p.run
 	rest := &kept{tag: "SELECT"}
@@ -58,9 +58,9 @@ func (p *portal) finish(ctx context.Context) error {
 	return nil
 }
 
-// outrunWrites is called before a statement that changes something. Portals show the rows that their transaction saw when they
-// began, but some have not begun all their reads with their first row: where the statement may change what these find, the
-// rest of its rows is read now.
+// bufferPortalsBeforeWrite is called before a statement that writes. A portal must show the rows that its
+// transaction saw when the portal started, but some plans start reads after they have returned their first row. If
+// the write could affect those reads, the portal's remaining rows are buffered now.
 func (s *Session) outrunWrites(ctx context.Context, writes *plan.Plan) error {
 	for _, p := range s.portals {
 		r := &p.run
@@ -70,36 +70,36 @@ func (s *Session) outrunWrites(ctx context.Context, writes *plan.Plan) error {
 		if _, read := r.result.(*gathered); read || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
 			continue
 		}
-		if r.row = operator.Clone(r.row); r.at != nil { // they are the stream's
+		if r.row = operator.Clone(r.row); r.at != nil { // the stream owns these rows, so copy them
 			r.at = operator.Clone(r.at)
 		}
 		rows, err := r.execution.Gather(ctx, unclosed{r.result})
 		if err != nil {
 			p.run.close()
 			p.done, p.scroll, r.at = true, nil, nil
-			return s.clientError(ctx, err) // not for the statement to start over
+			return s.clientError(ctx, err) // must not restart the writing statement
 		}
 		r.result = &gathered{result: r.result, rows: rows}
 	}
 	return nil
 }
 
-// gathered is a result whose rows were read ahead.
+// bufferedResult is a result whose remaining rows have been read ahead into a buffer.
 type gathered struct {
 	result
 	rows operator.Rows
 }
 
-// Next gives out the next row.
+// Next returns the next row.
 func (g *gathered) Next(ctx context.Context) ([]datum.Datum, bool, error) { return g.rows.Next(ctx) }
 
-// Close drops the rows, and ends the execution.
+// Close discards the buffered rows and ends the execution.
 func (g *gathered) Close() {
 	g.rows.Close()
 	g.result.Close()
 }
 
-// unclosed is a result that stays open behind its rows.
+// noCloseResult wraps a result so that it stays open after its rows have been consumed.
 type unclosed struct{ result }
 
 // Close does nothing.

@@ -9,15 +9,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// part says how a statement takes part in transactions.
+// txnParticipation describes how a statement relates to the session's transaction.
 type part uint8
 
 const (
-	// takesPart: it reads and writes as part of one.
+	// joinsTransaction means that the statement reads and writes as part of the transaction.
 	takesPart part = iota
-	// noPart: it reads no objects of partitions.
+	// needsNoTransaction means that the statement reads no objects from partitions.
 	noPart
-	// byItself: it is always a transaction of its own.
+	// standaloneTransaction means that the statement always runs as its own transaction.
 	byItself
 )
 
@@ -38,15 +38,16 @@ func partOf(p *plan.Plan) part {
 	return takesPart
 }
 
-// execute starts a plan. A statement that is the only one of its implicit transaction
-// is one command, which is repeated where it meets others; it needs nothing of what a
-// transaction of several statements keeps.
+// execute starts a plan. joined reports whether the plan runs as part of the session's transaction. A statement
+// that is alone in its implicit transaction runs as a single command that is retried after conflicts, so it needs
+// none of the state of a multi-statement transaction.
 func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (e *execute.Execution, joined bool, err error) {
 	x, lock := s.backend.deps.Executor, lockOf(p)
 	if s.tx.readOnly && (!p.Reads || lock != nil) && !s.writesOwn(p) {
 		return nil, false, errReadOnly(p, lock)
 	}
-	// Who has advisory locks waits as a transaction that others know by its name: they may wait for these locks.
+	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
+	// so its own waits must be identifiable by a transaction ID.
 	alone := s.alone && s.tx.work == nil && s.tx.block != explicit && !s.advisory.any()
 	s.tx.inStep = false
 	switch part := partOf(p); {
@@ -56,7 +57,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	case alone:
 		e, err = x.Start(ctx, p, params, settings, nil)
 		return e, false, err
-	case part == noPart && s.tx.work != nil && s.tx.work.ChangesSchema(): // it may show the catalog
+	case part == noPart && s.tx.work != nil && s.tx.work.ChangesSchema(): // it may read uncommitted catalog changes
 		e, err = x.Start(ctx, p, params, settings, s.tx.work)
 		return e, false, err
 	case part == noPart:
@@ -64,15 +65,15 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 		return e, false, err
 	}
 	if execute.ChangesSchema(p.Root) {
-		s.fix() // nobody else can have what it has claimed until the transaction ends
+		s.fix() // the objects that it claims stay locked until the transaction ends
 	}
 	s.tx.inStep = true
 	e, err = x.Start(ctx, p, params, settings, s.join())
 	return e, true, err
 }
 
-// executeApart starts a plan that is always a transaction of its own. Within an
-// implicit one it may stand: what was before it is committed first.
+// executeStandalone starts a plan that always runs as its own transaction. It fails in an explicit transaction. In
+// an implicit transaction, it first commits the preceding statements.
 func (s *Session) executeApart(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *execute.Settings) (*execute.Execution, error) {
 	if s.tx.block == explicit {
 		return nil, errNotInTransaction(p.Tag).WithHint("It is always a transaction of its own.")
@@ -87,7 +88,7 @@ func (s *Session) executeApart(ctx context.Context, p *plan.Plan, params []datum
 	return e, err
 }
 
-// lockOf returns how a query locks what it reads; nil: not at all.
+// lockOf returns the row lock that a query takes on the rows it reads, or nil if it takes none.
 func lockOf(p *plan.Plan) *plan.Lock {
 	q, ok := p.Root.(*plan.Query)
 	if !ok {
@@ -96,7 +97,7 @@ func lockOf(p *plan.Plan) *plan.Lock {
 	return p.LockOf(q.Stage)
 }
 
-// sorted reports whether the rows of a plan come in an order that was asked for.
+// hasOrderedOutput reports whether a plan returns its rows in an order that the query requested.
 func sorted(p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	if !ok {

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// setTransaction is SET TRANSACTION, or SET SESSION CHARACTERISTICS.
+// setTransaction executes SET TRANSACTION or SET SESSION CHARACTERISTICS.
 func (s *Session) setTransaction(st *ast.SetTransaction) error {
 	if st.Session {
 		return s.setDefaults(&st.Modes)
@@ -19,7 +19,7 @@ func (s *Session) setTransaction(st *ast.SetTransaction) error {
 	return s.setModes(&st.Modes)
 }
 
-// setDefaults sets the modes of transactions to come.
+// setDefaults sets the default modes for future transactions.
 func (s *Session) setDefaults(m *ast.TransactionModes) error {
 	if level := isolationName(m.Isolation); level != "" {
 		if err := s.set("default_transaction_isolation", level, false); err != nil {
@@ -37,7 +37,7 @@ func (s *Session) setDefaults(m *ast.TransactionModes) error {
 	return nil
 }
 
-// setModes sets the modes of the transaction that the session is in.
+// setModes sets the modes of the current transaction.
 func (s *Session) setModes(m *ast.TransactionModes) error {
 	if level := isolationName(m.Isolation); level != "" {
 		if err := s.setIsolation(level); err != nil {
@@ -55,8 +55,8 @@ func (s *Session) setModes(m *ast.TransactionModes) error {
 	return nil
 }
 
-// setMode sets one of the parameters that are modes of the transaction. They can
-// be weakened only before it has read anything.
+// setMode sets a parameter that represents a transaction mode. After the first query, the only change allowed is to
+// make the transaction read-only.
 func (s *Session) setMode(key, value string) error {
 	on := value == "on"
 	switch key {
@@ -83,13 +83,13 @@ func (s *Session) setMode(key, value string) error {
 	return nil
 }
 
-// readsCommitted reports whether a level asks for no more than what is committed. Those above
-// it are serializable, which REPEATABLE READ allows.
+// readsCommitted reports whether an isolation level runs as READ COMMITTED. The higher levels run as SERIALIZABLE,
+// which also satisfies REPEATABLE READ.
 func readsCommitted(level string) bool {
 	return level == "read committed" || level == "read uncommitted"
 }
 
-// setIsolation takes the level that is asked for.
+// setIsolation sets the isolation level of the current transaction.
 func (s *Session) setIsolation(level string) error {
 	switch {
 	case level == s.tx.isolation:
@@ -109,7 +109,7 @@ func (s *Session) setReadOnly(on bool) {
 	}
 }
 
-// mode returns the value of a parameter that is a mode of the transaction.
+// mode returns the value of a parameter that represents a transaction mode.
 func (s *Session) mode(key string) string {
 	isolation, readOnly, deferrable := s.now.isolation, s.now.readOnly, s.now.deferrable
 	if s.tx.block != noBlock {

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// makeSchema executes CREATE SCHEMA with elements. They are made by the schema's owner, and find names in
-// the new schema first.
+// makeSchema executes CREATE SCHEMA with schema elements. The elements are created as the schema's owner, with the
+// new schema first in the search path.
 func (r *running) makeSchema(ctx context.Context, create *ast.CreateSchema) error {
 	s, bare := r.s, *create
 	bare.Elements = nil
@@ -38,13 +38,15 @@ func (r *running) makeSchema(ctx context.Context, create *ast.CreateSchema) erro
 	})
 }
 
-// lend gives a parameter another value until before is taken back.
+// overrideSetting temporarily changes a parameter. It saves the old value in before, which the caller passes to
+// restoreSettings.
 func (s *Session) lend(before undo, key, value string) {
 	before[key] = s.was(key)
 	s.change(settings.Of(key), key, func() { s.locals[key] = value })
 }
 
-// within has an element of CREATE SCHEMA be made in that schema.
+// qualifyElement qualifies the name in a CREATE SCHEMA element with the new schema. It fails if the element names a
+// different schema.
 func within(schema string, element ast.Statement) error {
 	var name *ast.TableName
 	switch e := element.(type) {

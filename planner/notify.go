@@ -14,7 +14,8 @@ const (
 	maxPayload     = 7999
 )
 
-// channelStatement is LISTEN, UNLISTEN or NOTIFY. Where the transaction is executed again it is a part of that.
+// channelStatement executes LISTEN, UNLISTEN or NOTIFY. The statement is recorded as a step, so that a replay of
+// the transaction repeats it.
 func (s *Session) channelStatement(ctx context.Context, st *ast.Channel) (string, error) {
 	if s.backend.deps.Channels == nil && st.Verb != "UNLISTEN" {
 		return "", pgerror.NotSupported("%s", st.Verb).At(st.Position())
@@ -44,7 +45,8 @@ func checkNotification(e notify.Event) error {
 	return nil
 }
 
-// notify is pg_notify. A statement that uses no table is not executed again with its transaction: what it says is a step by itself.
+// notify implements pg_notify. A statement that uses no table is not replayed with its transaction, so in that case
+// the notification is recorded as a separate replay step.
 func (s *Session) notify(channel, payload string) error {
 	if s.backend.deps.Channels == nil {
 		return pgerror.NotSupported("function pg_notify here")
@@ -61,7 +63,7 @@ func (s *Session) notify(channel, payload string) error {
 	return s.perform(add)
 }
 
-// announce does what a transaction that is committed has said of channels.
+// applyChannelEvents applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
 func (s *Session) announce(events []notify.Event) {
 	var list []notify.Notification
 	for _, e := range events {
@@ -85,14 +87,14 @@ func (s *Session) announce(events []notify.Event) {
 	}
 }
 
-// Notifications calls each for what others have said since it was called last.
+// Notifications calls each for every notification that has arrived since the previous call.
 func (s *Session) Notifications(each func(notify.Notification)) {
 	if s.listener != nil {
 		s.listener.Take(each)
 	}
 }
 
-// channels are those that the session listens to.
+// channels returns the channels that the session is listening on.
 func (s *Session) channels() []string {
 	if s.listener == nil {
 		return nil

@@ -8,19 +8,19 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxPageBytes bounds what a page keeps.
+// maxPrefetchBytes limits the size of the rows that a prefetchResult buffers.
 const maxPageBytes = 64 << 10
 
-// page is the first rows of a query whose select list asks something for each, such as a subquery. They are computed
-// before one is given out: within a transaction each question may find that others have changed what was
-// read, and the statement can be started again only while nothing of it was seen.
+// prefetchResult computes the first rows of a query before it returns any of them. It is used if the select list
+// needs further reads for each row, for example for a subquery. In a transaction, each of those reads may detect a
+// conflict, and a statement can be restarted only if it has not returned a row yet.
 type page struct {
 	result
 	begun, ended bool
 	rows         [][]datum.Datum
 }
 
-// Next gives out the next row.
+// Next returns the next row.
 func (p *page) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if !p.begun {
 		p.begun = true
@@ -48,7 +48,7 @@ func (p *page) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return p.result.Next(ctx)
 }
 
-// asksBehindLimit reports whether a query computes columns of those rows alone that its LIMIT has left.
+// projectsAfterLimit reports whether a query computes output columns after applying its LIMIT.
 func asksBehindLimit(p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	if !ok {

@@ -15,33 +15,35 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Statements that have no parameters have their values written into them, so the text of each
-// is new, and to parse and bind it is half of what a point read costs. So those that differ in
-// nothing but literals share a plan. The first of a shape is planned as it is, and tells which of
-// its literals a parameter could stand for (bind.Literals); the second is planned with
-// parameters in their places besides; of the others only the literals are read.
+// Statements without parameters have their values inline, so each has a different text, and parsing and binding
+// account for half the cost of a point read. To avoid that cost, statements that differ only in their literals
+// (they have the same fingerprint) share a plan.
 //
-// Invariant: a statement means what it would mean without this. A shape is the text to the
-// byte but for those literals, a parameter has the type that the literal would have, and a
-// literal that cannot be read as that is left to the statement's own plan, for its error.
+// The first statement with a fingerprint is planned normally, which reveals the literals that parameters can
+// replace (bind.Literals). The second is additionally planned with those parameters, and that plan is cached. For
+// later statements, only the literals are parsed.
+//
+// Invariant: sharing a plan never changes the meaning of a statement. Statements with the same fingerprint are
+// identical byte for byte, except for the literals. A parameter has the type that its literal would have had. If a
+// literal is not valid for that type, the statement is planned separately so that it reports the usual error.
 
-// shaped is a statement as one of its shape.
+// fingerprintedStatement is a statement split into its fingerprint and its literals.
 type shaped struct {
 	shape      dialect.Shape
-	parameters []parameter // nil as long as the shape is not known
+	parameters []parameter // nil until the fingerprint has been analyzed
 }
 
-// parameter is a literal of each statement of a shape that is a parameter of their plan. A
-// shape's parameters are in the order of the text.
+// literalParam identifies a literal that becomes a parameter in the shared plan of a fingerprint. The parameters of
+// a fingerprint are in text order.
 type parameter struct {
-	literal int  // among those of the shape
-	minus   bool // the minus before it is its sign
+	literal int  // index into the fingerprint's literals
+	minus   bool // the preceding minus sign is part of the literal
 }
 
-// paramSize is what a parameter counts for where plans are bounded, in bytes.
+// paramSize is the number of bytes that a parameter counts toward the plan cache's limits.
 const paramSize = 128
 
-// position is where the parameter's literal begins, sign included.
+// position returns the position of the parameter's literal in the statement, including its sign.
 func (f *shaped) position(p parameter) int {
 	l := &f.shape.Literals[p.literal]
 	if p.minus {
@@ -50,7 +52,7 @@ func (f *shaped) position(p parameter) int {
 	return l.Position
 }
 
-// text is that of the parameter's literal, as in ast.Literal.
+// text returns the text of the parameter's literal, in the same form as ast.Literal.
 func (f *shaped) text(p parameter) string {
 	text := f.shape.Literals[p.literal].Text
 	if p.minus {
@@ -59,7 +61,8 @@ func (f *shaped) text(p parameter) string {
 	return text
 }
 
-// declared is the type of the parameter; a string's is decided by its place.
+// declaredType returns the type of the parameter. It returns datum.Unknown for a string, whose type is inferred
+// from context.
 func (f *shaped) declared(p parameter) datum.Type {
 	switch l := &f.shape.Literals[p.literal]; l.Kind {
 	case ast.Integer:
@@ -73,14 +76,14 @@ func (f *shaped) declared(p parameter) datum.Type {
 	return datum.Unknown
 }
 
-// learn finds the shape's parameters in the tree of one of its statements.
+// findParameters uses the statement's syntax tree to determine which literals can become parameters.
 func (f *shaped) learn(tree ast.Statement) {
 	literals := f.shape.Literals
-	at := make(map[int]parameter, len(literals)) // by position
+	at := make(map[int]parameter, len(literals)) // keyed by position in the text
 	for i := range literals {
 		l := &literals[i]
 		at[l.Position] = parameter{literal: i}
-		// 2147483648 is an int8, and -2147483648 is not.
+		// 2147483648 is an int8, but -2147483648 is an int4.
 		if l.Minus > 0 && l.Kind != ast.String && !l.Int8 {
 			at[l.Minus] = parameter{literal: i, minus: true}
 		}
@@ -99,8 +102,8 @@ func (f *shaped) learn(tree ast.Statement) {
 	}
 }
 
-// key is what the shape's plan is kept by: the text, with those literals in it that are no
-// parameters.
+// key returns the cache key of the shared plan. Its text is the fingerprint, with the literals that are not
+// parameters filled back in.
 func (f *shaped) key(settings planSettings) planKey {
 	if len(f.parameters) == len(f.shape.Literals) {
 		return planKey{text: f.shape.Text, settings: settings}
@@ -116,8 +119,8 @@ func (f *shaped) key(settings planSettings) planKey {
 	return planKey{text: text, settings: settings}
 }
 
-// values reads the literals as the places want them that the plan has its parameters in. It
-// reports false if one cannot be read so.
+// values parses the literals as the types that the shared plan expects. It reports false if a literal is not valid
+// for its type.
 func (f *shaped) values(places []datum.Type, format *datum.Format) ([]datum.Datum, bool) {
 	out := make([]datum.Datum, len(f.parameters))
 	for i, p := range f.parameters {
@@ -136,14 +139,14 @@ func (f *shaped) values(places []datum.Type, format *datum.Format) ([]datum.Datu
 	return out, true
 }
 
-// template parses a statement of the shape and puts parameters into its tree.
+// parseTemplate parses the statement and replaces its literals with parameters in the syntax tree.
 func (f *shaped) template(ctx context.Context, text string) (*statement, error) {
 	tree, err := dialect.Parse(ctx, text)
 	if err != nil {
 		return nil, err
 	}
 	st := &statement{tree: tree}
-	at := make(map[int]int, len(f.parameters)) // by position
+	at := make(map[int]int, len(f.parameters)) // parameter numbers by position in the text
 	for i, p := range f.parameters {
 		at[f.position(p)] = i + 1
 		st.declared = append(st.declared, f.declared(p))
@@ -156,12 +159,11 @@ func (f *shaped) template(ctx context.Context, text string) (*statement, error) 
 	return st, nil
 }
 
-// sharesPlan reports whether a statement has parameters in its shape: a plan of its own is
-// not worth keeping.
+// sharesPlan reports whether the statement's fingerprint has parameters. If so, caching a plan for its exact text
+// is not worthwhile.
 func (st *statement) sharesPlan() bool { return st.shaped != nil && len(st.shaped.parameters) > 0 }
 
-// sharedPlan returns the plan that a statement shares with those of its shape; nil if there
-// is none.
+// sharedPlan returns the cached plan for the statement's fingerprint, or nil if there is none.
 func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	if len(st.declared) > 0 {
 		return nil
@@ -184,8 +186,8 @@ func (s *Session) sharedPlan(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	return s.lookUp(f.key(st.settings), snap)
 }
 
-// planOfShape gives a statement the plan that it shares, if there is one and its literals
-// can be read as the parameters.
+// useSharedPlan assigns the shared plan to a statement. It reports false if there is no shared plan or if the
+// literals are not valid values for its parameters.
 func (s *Session) planOfShape(st *statement, snap *catalog.Snapshot) bool {
 	p := s.sharedPlan(st, snap)
 	if p == nil {
@@ -199,7 +201,8 @@ func (s *Session) planOfShape(st *statement, snap *catalog.Snapshot) bool {
 	return ok
 }
 
-// learnShape finds out which literals can be parameters, once for a shape.
+// learnFingerprint determines and caches which literals can become parameters, unless that is already known for the
+// fingerprint.
 func (s *Session) learnShape(st *statement, tree ast.Statement) {
 	if f := st.shaped; f != nil && f.parameters == nil {
 		f.learn(tree)
@@ -207,8 +210,8 @@ func (s *Session) learnShape(st *statement, tree ast.Statement) {
 	}
 }
 
-// planShape sees to it, when a statement has been planned, that others of its shape need not
-// be.
+// cacheSharedPlan is called after a statement has been planned. When it sees a fingerprint for the second time, it
+// builds and caches the shared plan.
 func (s *Session) planShape(ctx context.Context, st *statement) {
 	f := st.shaped
 	if f == nil || st.deferred || !st.plan.Cacheable {
@@ -226,11 +229,11 @@ func (s *Session) planShape(ctx context.Context, st *statement) {
 	}
 }
 
-// manyRows is from how many rows on it takes longer to judge them than to plan a statement.
+// largeTableRows is the row count above which filtering a table takes longer than planning a statement.
 const manyRows = 10_000
 
-// filtersMany reports whether a query judges all rows of a large table. It is better planned with its literals: what follows from
-// them alone is computed once, and what several conditions have in common is seen.
+// filtersLargeTable reports whether a query filters a full scan of a large table. It is better to plan that query
+// with its literals, because the optimizer can then fold constants and find common subexpressions.
 func (s *Session) filtersMany(ctx context.Context, p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	return ok && slices.ContainsFunc(p.Scans(q.Stage), func(scan *plan.Scan) bool {
@@ -242,7 +245,7 @@ func (s *Session) filtersMany(ctx context.Context, p *plan.Plan) bool {
 	})
 }
 
-// template makes the plan that the statements of st's shape share; nil if there is none.
+// planTemplate builds the shared plan for st's fingerprint. It returns nil if that is not possible.
 func (s *Session) template(ctx context.Context, st *statement) *plan.Plan {
 	t, err := st.shaped.template(ctx, st.text)
 	if err != nil {

@@ -14,20 +14,20 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// searchPath is what the setting search_path means for a role in one snapshot of the catalog.
+// searchPath is the search_path setting resolved for one role and one catalog snapshot.
 type searchPath struct {
-	of *catalog.Actor // nil: it has to be made
-	// schemas are looked up in this order: those of the setting that exist and that the role may
-	// use, and before them pg_catalog, and that of the session's temporary tables, if the setting does not name them.
+	of *catalog.Actor // nil if the path must be recomputed
+	// schemas lists the schemas in lookup order. It contains the schemas in search_path that exist and that the
+	// role may use. The session's temporary schema and pg_catalog come first unless search_path names them.
 	schemas []object.OID
-	target  object.OID        // where new tables go; 0: nowhere
-	names   []string          // of schemas, without a pg_catalog that is not named
-	key     string            // schemas, for planSettings
-	source  *pgcatalog.Source // see Session.catalogSource; nil: it has to be made
+	target  object.OID        // schema for new tables; 0 if there is none
+	names   []string          // schema names, without the implicitly added schemas
+	key     string            // schemas encoded for planSettings
+	source  *pgcatalog.Source // cached by Session.catalogSource; nil until needed
 }
 
-// known is the newest catalog of the node as the session's database has it, with what the session's
-// transaction has changed of it.
+// currentCatalog returns the node's latest catalog, filtered to the session's database. It includes the uncommitted
+// catalog changes of the session's transaction.
 func (s *Session) known() *catalog.Snapshot {
 	newest := s.backend.deps.Catalog.Catalog()
 	whole := newest
@@ -44,8 +44,7 @@ func (s *Session) known() *catalog.Snapshot {
 	return s.seen.in
 }
 
-// catalog returns the catalog that the session knows, and sees to it that names mean what they do in
-// it.
+// catalog returns currentCatalog and brings the session's search path up to date with it.
 func (s *Session) catalog() *catalog.Snapshot {
 	snap := s.known()
 	if actor := s.actor(); s.now.path.of != actor {
@@ -91,8 +90,8 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 	return p
 }
 
-// relation finds what a text like 'schema.name' stands for, as regclass does: find is asked for
-// each schema that it may be in. The role needs USAGE on the schema.
+// resolveRelation resolves a possibly qualified name such as 'schema.name', as a cast to regclass does. It calls
+// find for each candidate schema until find returns true. The role needs USAGE on the schema.
 func (s *Session) relation(text string, find func(catalog.Name) bool) error {
 	if err := s.catalogSource().CheckUsage(text); err != nil {
 		return err
@@ -100,7 +99,8 @@ func (s *Session) relation(text string, find func(catalog.Name) bool) error {
 	return s.uncheckedRelation(text, find)
 }
 
-// uncheckedRelation is relation without the privilege check, for a text that may stand for an OID or come from a stored expression.
+// resolveRelationUnchecked is like resolveRelation but skips the privilege check. It is for names that may have
+// come from an OID or from a stored expression.
 func (s *Session) uncheckedRelation(text string, find func(catalog.Name) bool) error {
 	missing := pgerror.New(pgerror.UndefinedTable, "relation \"%s\" does not exist", text)
 	var parts []string

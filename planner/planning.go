@@ -21,14 +21,14 @@ func (s *Session) key(st *statement) planKey {
 	return planKey{text: st.text, params: paramsKey(st.declared), settings: st.settings, cursor: st.cursor}
 }
 
-// cached returns the node's plan for a statement, if it has one that is valid in a
-// snapshot of the catalog.
+// cachedPlan returns the node's cached plan for a statement, or nil if there is none that is valid for the catalog
+// snapshot.
 func (s *Session) cached(st *statement, snap *catalog.Snapshot) *plan.Plan {
 	return s.lookUp(s.key(st), snap)
 }
 
-// lookUp finds a plan that is kept. One of tables with row level security has to be made for a role
-// that the same policies are for as for the session's.
+// lookUpPlan looks up a plan in the cache. If the plan's tables use row-level security, the plan must have been
+// built for a role with the same row security policies as the current role.
 func (s *Session) lookUp(key planKey, snap *catalog.Snapshot) *plan.Plan {
 	p := s.backend.plans.get(key, snap)
 	if p == nil || s.suits(p) {
@@ -41,8 +41,8 @@ func (s *Session) lookUp(key planKey, snap *catalog.Snapshot) *plan.Plan {
 	return p
 }
 
-// suits reports whether a plan would be made for the session as it was: row level security makes the same of the
-// statement, and there are no newer statistics that joins could be planned by.
+// canReusePlan reports whether planning for this session would produce the same plan. That requires that the same
+// row security policies apply and that no newer statistics are available for join planning.
 func (s *Session) suits(p *plan.Plan) bool {
 	if p.Sampled != 0 && p.Sampled != s.backend.deps.Executor.Statistics().Version() {
 		return false
@@ -51,8 +51,8 @@ func (s *Session) suits(p *plan.Plan) bool {
 		!(s.now.noRowSecurity && strings.Contains(p.Security, catalog.KeySecured))
 }
 
-// bind makes a plan for a statement from the node's catalog. An error that may
-// come from an old catalog is believed only when the oracle was asked.
+// bind plans a statement against the node's catalog. If it gets an error that a stale catalog could explain, it
+// refreshes the catalog from the oracle and tries again.
 func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 	if st.tree == nil {
 		tree, err := dialect.Parse(ctx, st.text)
@@ -80,7 +80,7 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 			if err = s.unfence(ctx, p, snap); err != nil {
 				return nil, err
 			}
-			if p != nil && fenced(p) { // public now: bind to that
+			if p != nil && fenced(p) { // the schema change has finished, so bind again
 				continue
 			}
 			if st.text != "" && !st.deferred && !st.sharesPlan() {
@@ -102,8 +102,8 @@ func (s *Session) bind(ctx context.Context, st *statement) (*plan.Plan, error) {
 	}
 }
 
-// changesWhole reports whether a statement replaces the whole of what it changes a part
-// of, and so must know the newest: what another node has just changed would be lost.
+// needsLatestCatalog reports whether a statement overwrites an entire catalog object in order to change part of it.
+// The statement must be bound against the latest catalog, or it could lose a recent change from another node.
 func changesWhole(tree ast.Statement) bool {
 	switch tree.(type) {
 	case *ast.CreatePolicy, *ast.AlterPolicy, *ast.DropPolicy, *ast.AlterPartition,
@@ -148,7 +148,7 @@ func dependsOnCatalog(err error) bool {
 	return false
 }
 
-// fenced reports whether a table of the plan is being changed.
+// usesFencedTable reports whether a schema change is in progress on any table of the plan.
 func fenced(p *plan.Plan) bool {
 	for _, t := range p.Tables {
 		if t.Fenced {
@@ -158,7 +158,8 @@ func fenced(p *plan.Plan) bool {
 	return false
 }
 
-// holder is the transaction that has a table of the plan for itself; zero: none has.
+// exclusiveHolder returns the transaction that holds a table of the plan exclusively, or the zero ID if there is
+// none.
 func holder(p *plan.Plan) (id object.TransactionID) {
 	for _, t := range p.Tables {
 		if id = t.Holder; !id.IsZero() {
@@ -168,8 +169,8 @@ func holder(p *plan.Plan) (id object.TransactionID) {
 	return id
 }
 
-// unfence waits while a table of the plan is being changed: no statement may
-// start on its descriptor. The wait is one for a lock.
+// waitForSchemaChange waits while a table of the plan is fenced by a schema change, because no statement may start
+// with a fenced descriptor. lock_timeout applies to the wait.
 func (s *Session) unfence(ctx context.Context, p *plan.Plan, snap *catalog.Snapshot) error {
 	if !fenced(p) {
 		return nil
@@ -183,7 +184,7 @@ func (s *Session) unfence(ctx context.Context, p *plan.Plan, snap *catalog.Snaps
 		if err := s.replan(ctx); err != nil {
 			return err
 		}
-		if n%8 == 0 { // after 0.1 s, and then nearly each second
+		if n%8 == 0 { // check for deadlock after 0.1 s, then about once per second
 			if err := s.tx.work.Await(ctx, holder(p)); err != nil {
 				return err
 			}
@@ -199,7 +200,7 @@ func (s *Session) unfence(ctx context.Context, p *plan.Plan, snap *catalog.Snaps
 	}
 }
 
-// replan brings the node's catalog up to date, so that a plan can be made anew.
+// refreshCatalog updates the node's catalog from the oracle, so that a statement can be replanned.
 func (s *Session) replan(ctx context.Context) error {
 	err := s.backend.deps.Catalog.Refresh(ctx)
 	switch {
@@ -210,12 +211,12 @@ func (s *Session) replan(ctx context.Context) error {
 	case pgerror.As(err) != nil:
 		return err
 	}
-	s.logger().Warn("the oracle could not be asked for the catalog", "error", err)
-	return pgerror.New(pgerror.SerializationFailure, "the oracle could not be asked").
+	s.logger().Warn("could not fetch the catalog from the oracle", "error", err)
+	return pgerror.New(pgerror.SerializationFailure, "could not reach the oracle").
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
 
-// planFor returns a plan of a prepared statement that is valid now.
+// planFor returns a currently valid plan for a prepared statement, and replans the statement if necessary.
 func (s *Session) planFor(ctx context.Context, st *statement) (*plan.Plan, error) {
 	snap := s.catalog()
 	if st.plan != nil && st.plan.Cacheable && st.settings == s.now.plan && s.suits(st.plan) {

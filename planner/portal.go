@@ -11,31 +11,30 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// portal is a statement with the values of its parameters, and its execution
-// once it has begun.
+// portal is a statement with bound parameter values. Once started, it also holds the statement's execution state.
 type portal struct {
 	name  string
 	about session.Portal
 	run   running
 	begun bool
 	done  bool
-	tag   string        // when it is done
-	took  time.Duration // in calls of Execute
+	tag   string        // command tag, set when the portal is done
+	took  time.Duration // total time spent in Execute
 
-	since  int64  // when it was made
-	serial uint64 // tells it from earlier ones of its name
-	level  int    // savepoints that there were when it was made
-	binary bool   // the same
-	over   bool   // it has ended its transaction, and itself with it
+	since  int64  // creation time, for pg_cursors
+	serial uint64 // distinguishes the portal from earlier ones with the same name
+	level  int    // number of savepoints when the portal was created
+	binary bool   // true for a BINARY cursor
+	over   bool   // its own statement ended the portal's transaction or savepoint
 
-	scroll    *scroll // nil: the cursor cannot go back
-	hold      bool    // it is to outlive its transaction
-	ofSession bool    // it has: no transaction ends it
+	scroll    *scroll // nil unless the cursor is scrollable
+	hold      bool    // true for a cursor WITH HOLD
+	ofSession bool    // the cursor has outlived its transaction and belongs to the session
 
-	held memory.Hold // for its name, the values of parameters, and rows that are kept
+	held memory.Hold // memory for the name, parameter values and buffered rows
 }
 
-// Bind makes a portal.
+// Bind creates a portal from a prepared statement and parameter values.
 func (s *Session) Bind(ctx context.Context, name, statement string, params []datum.Datum, formats []int16) error {
 	err := s.bindPortal(ctx, name, statement, params, formats)
 	if err != nil {
@@ -95,8 +94,8 @@ func (s *Session) bindPortal(ctx context.Context, name, statement string, params
 	return nil
 }
 
-// compute has the first row of constants computed. PostgreSQL does so when it plans,
-// which it does at Bind: an error in them is one of Bind.
+// evaluateConstants computes the first row of a constant query. PostgreSQL evaluates constants during planning,
+// which happens at Bind, so errors in them must be reported by Bind.
 func (p *portal) compute(ctx context.Context) error {
 	ctx, end := p.run.s.begin(ctx)
 	defer end()
@@ -106,7 +105,7 @@ func (p *portal) compute(ctx context.Context) error {
 	return p.run.peek(ctx)
 }
 
-// start begins to execute the portal's statement.
+// start starts executing the portal's statement.
 func (p *portal) start(ctx context.Context) error {
 	p.begun, p.run.since = true, p.run.s.began
 	if err := p.run.start(ctx); err != nil {
@@ -118,7 +117,7 @@ func (p *portal) start(ctx context.Context) error {
 	return nil
 }
 
-// newPortal makes room for a portal.
+// newPortal creates and registers an empty portal. It fails if the session has too many portals.
 func (s *Session) newPortal(name string) (*portal, error) {
 	if len(s.portals) >= s.backend.cfg.Portals {
 		return nil, pgerror.New(pgerror.ConfigurationLimitExceeded, "a session can have at most %d portals", s.backend.cfg.Portals)
@@ -149,7 +148,7 @@ func (s *Session) Portal(name string) (*session.Portal, error) {
 	return &p.about, nil
 }
 
-// ClosePortal ends a portal.
+// ClosePortal closes the named portal, if it exists.
 func (s *Session) ClosePortal(name string) {
 	if p := s.portals[name]; p != nil {
 		s.dropPortal(p)
@@ -167,7 +166,7 @@ func (s *Session) dropPortal(p *portal) {
 	s.room = p
 }
 
-// closePortals ends all portals of transactions but the one that is executed.
+// closePortals closes all portals except the active portal and held cursors from earlier transactions.
 func (s *Session) closePortals() {
 	for _, p := range s.portals {
 		if p != s.active && !p.ofSession {
@@ -176,7 +175,7 @@ func (s *Session) closePortals() {
 	}
 }
 
-// closeAllPortals ends those of the session, too.
+// closeAllPortals closes all portals except the active portal, including held cursors.
 func (s *Session) closeAllPortals() {
 	for _, p := range s.portals {
 		if p != s.active {
@@ -185,8 +184,8 @@ func (s *Session) closeAllPortals() {
 	}
 }
 
-// stopPortals ends what is executed by the portals that were made with at least so
-// many savepoints: they can only be closed.
+// stopPortals stops the portals that were created at the given savepoint depth or deeper. Afterwards they can only
+// be closed.
 func (s *Session) stopPortals(level int) {
 	for _, p := range s.portals {
 		if p.level >= level && p != s.active && !p.ofSession {
@@ -200,7 +199,7 @@ func errNoPortal(name string) error {
 	return pgerror.New(pgerror.InvalidCursorName, "portal \"%s\" does not exist", name)
 }
 
-// Execute runs a portal, or goes on with it.
+// Execute runs a portal or resumes a suspended one.
 func (s *Session) Execute(ctx context.Context, name string, maxRows int64, last bool, sink session.Sink) (session.Completion, error) {
 	ctx, end := s.begin(ctx)
 	defer end()
@@ -251,7 +250,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 	case err != nil:
 		p.run.s.record(&p.run, "", err)
 	case done.Suspended:
-		p.run.s.fix() // a portal in the middle of its rows is not executed again
+		p.run.s.fix() // a partly fetched portal cannot be replayed
 	default:
 		p.run.s.record(&p.run, done.Tag, nil)
 		p.run.s.count(ctx, &p.run, done.Tag, p.took)
@@ -264,8 +263,8 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.Sink) 
 	return done, err
 }
 
-// repeat is what a portal answers that is at its end: nothing more, where it
-// returned rows; otherwise it cannot be run again.
+// executeCompleted handles Execute on a portal that has already run to completion. If the statement returns rows,
+// the result is empty. Otherwise it is an error.
 func (p *portal) repeat() (session.Completion, error) {
 	if p.about.Columns == nil || p.tag == "" {
 		return session.Completion{}, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", p.name)
@@ -273,8 +272,8 @@ func (p *portal) repeat() (session.Completion, error) {
 	return session.Completion{Tag: p.tagOf(0, p.tag)}, nil
 }
 
-// tagOf is the tag of a call that has given out so many rows of several: it counts
-// those alone.
+// tagOf returns the command tag for an Execute call that returned only part of the portal's rows. The tag counts
+// only the rows of that call.
 func (p *portal) tagOf(rows int64, tag string) string {
 	if p.run.plan == nil {
 		return tag

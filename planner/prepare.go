@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/dialect"
 )
 
-// prepare is SQL's PREPARE, which is in a text.
+// prepare executes the SQL statement PREPARE. source is the full text of that statement.
 func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) error {
 	if s.statements[p.Name] != nil {
 		return errStatementExists(p.Name)
@@ -25,32 +25,32 @@ func (s *Session) prepare(ctx context.Context, p *ast.Prepare, source string) er
 			return err
 		}
 		if domain == nil {
-			t = t.WithMod(-1) // PostgreSQL, too, reads char(3) as bpchar here
+			t = t.WithMod(-1) // PostgreSQL also treats char(3) as bpchar here
 		} else {
 			t = domain.Type()
 		}
 		st.declared = append(st.declared, t)
 	}
-	// Positions in the tree count from the PREPARE; a plan of the bare text would
-	// count from there.
+	// Analyze the existing tree, whose positions are relative to the PREPARE. Parsing the inner text again would
+	// make error positions relative to that text.
 	if err := s.analyzeTree(ctx, st, p.Statement); err != nil {
 		return err
 	}
 	if st.deferred {
 		return pgerror.NotSupported("PREPARE of this statement").At(p.Position())
 	}
-	st.tree = nil // parsed from its own text when it is planned anew
+	st.tree = nil // replanning parses the statement's own text
 	return s.keep(ctx, st, source)
 }
 
-// prepared returns the statement that an EXECUTE names, and its parameters.
+// resolvePrepared returns the prepared statement that an EXECUTE names, and the values of its parameters.
 func (r *running) prepared(ctx context.Context, x *ast.Execute) (*statement, []datum.Datum, error) {
 	st := r.s.statements[x.Name]
 	if st == nil {
 		return nil, nil, errNoStatement(x.Name)
 	}
 	if _, nested := st.tree.(*ast.Execute); nested {
-		// It could execute itself, without end.
+		// The statement could execute itself recursively forever.
 		return nil, nil, pgerror.NotSupported("EXECUTE of a statement that is an EXECUTE itself").At(x.Position())
 	}
 	if len(x.Args) != len(st.about.Params) {
@@ -61,7 +61,8 @@ func (r *running) prepared(ctx context.Context, x *ast.Execute) (*statement, []d
 	return st, params, shift(err, r.st.offset)
 }
 
-// preparedQuery is prepared for a statement that has to be a query, which is read anew.
+// preparedQuery is like resolvePrepared, but requires the statement to be a SELECT and returns a freshly parsed
+// syntax tree.
 func (r *running) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.Select, []datum.Type, []datum.Datum, error) {
 	st, params, err := r.prepared(ctx, x)
 	if err != nil {
@@ -78,8 +79,7 @@ func (r *running) preparedQuery(ctx context.Context, x *ast.Execute) (*ast.Selec
 	return query, st.about.Params, params, nil
 }
 
-// executePrepared is SQL's EXECUTE: it becomes the execution of the statement
-// that it names.
+// executePrepared executes the SQL statement EXECUTE. It starts the named statement and adopts its result.
 func (r *running) executePrepared(ctx context.Context, x *ast.Execute) error {
 	s := r.s
 	st, params, err := r.prepared(ctx, x)
@@ -96,34 +96,33 @@ func (r *running) executePrepared(ctx context.Context, x *ast.Execute) error {
 	if err := in.start(ctx); err != nil {
 		return err
 	}
-	if s.reweigh(ctx, st, inner.plan) == nil { // a plan that there is no room for is made anew next time
+	if s.reweigh(ctx, st, inner.plan) == nil { // without memory for the new plan, replan next time
 		st.plan, st.snap, st.settings, st.literals = inner.plan, inner.snap, inner.settings, inner.literals
 	}
 	r.result, r.columns, r.plan = &nested{in}, in.columns, in.plan
 	return nil
 }
 
-// nested is the result of a statement that another one executes.
+// nestedResult is the result of a statement that runs inside another statement, such as EXECUTE.
 type nested struct{ running }
 
 // Next returns the next row.
 func (n *nested) Next(ctx context.Context) ([]datum.Datum, bool, error) { return n.next(ctx) }
 
-// Tag is the inner statement's.
+// Tag returns the inner statement's command tag.
 func (n *nested) Tag(rows int64) string { return n.result.Tag(rows) }
 
 // Close ends the inner statement.
 func (n *nested) Close() { n.close() }
 
-// arguments evaluates the arguments of EXECUTE, as SELECT would, and casts them
-// to the parameters' types.
+// evaluateArguments evaluates the arguments of EXECUTE like a select list and casts them to the parameter types.
 func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.Type) ([]datum.Datum, error) {
 	if len(args) == 0 {
 		return nil, nil
 	}
 	query := &ast.Select{}
 	for i, a := range args {
-		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // of a domain, whose modifier says what it means
+		if text, ok := a.(*ast.Literal); ok && text.Kind == ast.String && types[i].Mod >= 0 { // a domain's type modifier affects how the text is parsed
 			format := *s.now.format
 			format.Meter = &valueMeter{ctx: ctx}
 			value, err := datum.ParseText(text.Text, types[i], &format)
@@ -157,7 +156,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, types []datum.
 	return append([]datum.Datum(nil), row...), nil
 }
 
-// nameOf is the name of a type in a tree.
+// astTypeName returns the syntax tree node that names a type.
 func nameOf(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
 	name := ast.TypeName{Name: t.Name()}
 	if elem, ok := t.Elem(); ok {
@@ -169,7 +168,7 @@ func nameOf(snap *catalog.Snapshot, t datum.Type) ast.TypeName {
 	return name
 }
 
-// deallocate is DEALLOCATE.
+// deallocate executes DEALLOCATE.
 func (s *Session) deallocate(d *ast.Deallocate) (string, error) {
 	if d.All {
 		for name := range s.statements {

@@ -12,9 +12,9 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// hasPrivilege serves has_table_privilege and its like: their arguments are a role, which may be
-// left out, what it is about, and a list of privileges of which one is enough. The answer is NULL where a number is
-// of nothing.
+// hasPrivilege implements has_table_privilege and the related functions. The arguments are an optional role, the
+// object, and a list of privileges. The result is true if the role has any of the privileges, and NULL if an OID or
+// column number does not exist.
 func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datum, error) {
 	snap, actor := s.known(), s.actor()
 	about := 1
@@ -41,13 +41,13 @@ func (s *Session) hasPrivilege(function string, given []datum.Datum) (datum.Datu
 	}
 	args, ok := s.privilegeNames(snap, function, given)
 	if !ok {
-		return datum.Null, nil // there is nothing of that number
+		return datum.Null, nil // the OID or column number does not exist
 	}
 	has, err := s.may(snap, actor, function, args, about)
 	return datum.NewBool(has), err
 }
 
-// fixedPrivilege is the only privilege on a kind of object for which there is no GRANT.
+// fixedPrivilege is the only privilege on a kind of object that GRANT does not support.
 type fixedPrivilege struct {
 	name   string
 	public bool // every role has it; otherwise only superusers do
@@ -55,7 +55,7 @@ type fixedPrivilege struct {
 	find func(*pgcatalog.Source, datum.Datum) (bool, error)
 }
 
-// withoutGrants lists the functions that ask about such objects.
+// withoutGrants lists the privilege functions for kinds of objects that GRANT does not support.
 var withoutGrants = map[string]fixedPrivilege{
 	"has_type_privilege":       {"USAGE", true, findAs(datum.RegType)},
 	"has_function_privilege":   {"EXECUTE", true, findAs(datum.RegProcedure)},
@@ -85,7 +85,7 @@ func findWith(kind string, exists func(*pgcatalog.Source, datum.Datum) bool) fun
 	}
 }
 
-// hasFixedPrivilege is hasPrivilege for the functions in withoutGrants.
+// hasFixedPrivilege implements hasPrivilege for the functions in withoutGrants.
 func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, of datum.Datum, privileges string) (datum.Datum, error) {
 	if found, err := kind.find(s.catalogSource(), of); !found {
 		return datum.Null, err
@@ -102,7 +102,8 @@ func (s *Session) hasFixedPrivilege(actor *catalog.Actor, kind fixedPrivilege, o
 	return datum.NewBool(has), nil
 }
 
-// may is hasPrivilege for a role and names. The privileges are args[about].
+// hasPrivilegeByName implements hasPrivilege after the role has been resolved and OIDs have been converted to
+// names. args[about] is the list of privileges.
 func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function string, args []string, about int) (bool, error) {
 	if function == "pg_has_role" {
 		return s.hasRole(snap, actor, args[0], args[1])
@@ -147,15 +148,15 @@ func (s *Session) may(snap *catalog.Snapshot, actor *catalog.Actor, function str
 			has = has || actor.Gives(entry, right, need.Columns)
 		case strings.Contains(function, "column"):
 			has = has || actor.Refuse(&need) == nil
-		default: // what was given on columns is not enough
+		default: // column-level privileges are not enough
 			has = has || actor.Rights(entry)&right != 0
 		}
 	}
 	return has, nil
 }
 
-// privilegeNames are the arguments of such a function as texts: numbers are names of what they number. It
-// reports false where they number nothing.
+// privilegeNames converts the arguments of a privilege function to text, replacing OIDs and column numbers with
+// names. It reports false if one of them does not exist.
 func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given []datum.Datum) ([]string, bool) {
 	args := make([]string, len(given))
 	for i, a := range given {
@@ -164,7 +165,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 			continue
 		}
 		switch oid := uint32(a.Int()); {
-		case i > 0: // a column, whose table is known
+		case i > 0: // a column number; args[0] is its table
 			t, err := s.tableNamed(args[0])
 			if err != nil {
 				return nil, false
@@ -192,7 +193,7 @@ func (s *Session) privilegeNames(snap *catalog.Snapshot, function string, given 
 	return args, true
 }
 
-// needOf is what a function asks about, without the rights.
+// privilegeTarget resolves the object that a privilege function checks. The caller fills in the Rights field.
 func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string) (catalog.Need, error) {
 	switch function {
 	case "has_schema_privilege":
@@ -232,7 +233,7 @@ func (s *Session) needOf(snap *catalog.Snapshot, function string, args []string)
 	return need, nil
 }
 
-// hasRole is pg_has_role.
+// hasRole implements pg_has_role.
 func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, how string) (bool, error) {
 	id, err := s.roleNamed(snap, role)
 	if err != nil {
@@ -255,7 +256,8 @@ func (s *Session) hasRole(snap *catalog.Snapshot, actor *catalog.Actor, role, ho
 	return has, nil
 }
 
-// roleNamed is the role that a function is asked about. A client that has no role of its name means the one that it acts as; see logIn.
+// roleNamed resolves the role argument of a privilege function. If the client logged in under a name that has no
+// role (see logIn), that name refers to the current role.
 func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, error) {
 	if name == "public" {
 		return privilege.Public, nil
@@ -269,7 +271,7 @@ func (s *Session) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID,
 	return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
 }
 
-// tableNamed finds the table that a text names.
+// tableNamed resolves a possibly qualified table name.
 func (s *Session) tableNamed(text string) (t *catalog.Table, err error) {
 	snap := s.catalog()
 	err = s.uncheckedRelation(text, func(n catalog.Name) bool { t = snap.Names[n]; return t != nil })

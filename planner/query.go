@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Split cuts a simple query into its statements. Where there are several, all are
-// read before the first is executed: an error in one keeps all from being done.
+// Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax
+// error in any statement prevents all of them from running.
 func (s *Session) Split(ctx context.Context, query string) ([]session.Text, error) {
 	s.forget("")
 	s.ClosePortal("")
@@ -46,12 +46,12 @@ func (s *Session) Split(ctx context.Context, query string) ([]session.Text, erro
 	return texts, nil
 }
 
-// keptStatements is the most statements of a simple query that are kept as they were
-// read; those of a longer one are read twice.
+// maxPreparsedStatements is the maximum number of statements in a simple query for which Split retains the syntax
+// trees. The statements of a longer query are parsed twice.
 const keptStatements = 64
 
-// skim reads a statement, unless there is a plan for it. Those before it may change what
-// its own will be.
+// preparse parses a statement unless a plan for it is cached. It does not plan the statement, because the preceding
+// statements may affect the plan.
 func (s *Session) skim(ctx context.Context, st *statement) (err error) {
 	snap := s.catalog()
 	st.settings = s.now.plan
@@ -79,7 +79,7 @@ func (s *Session) Query(ctx context.Context, text session.Text, index, count int
 	}
 	var done session.Completion
 	var err error
-	if index > 0 { // statements that the session executes itself do not look
+	if index > 0 { // utility statements do not check for cancellation themselves
 		err = ctx.Err()
 	}
 	if err == nil {
@@ -121,14 +121,14 @@ func (s *Session) query(ctx context.Context, st *statement, sink session.Sink) (
 	return done, err
 }
 
-// answer executes a statement of a simple query, and gives out its rows.
+// executeAndSend executes a statement of a simple query and sends its rows to sink.
 func (s *Session) answer(ctx context.Context, r *running, sink session.Sink) (session.Completion, error) {
 	if err := r.start(ctx); err != nil {
 		return session.Completion{}, err
 	}
 	if r.columns != nil {
 		var failed error
-		if r.plan != nil && (len(r.plan.Tables) > 0 || constant(r.plan)) { // until then it may be planned anew, with other columns
+		if r.plan != nil && (len(r.plan.Tables) > 0 || constant(r.plan)) { // until the first row, replanning may change the columns
 			if failed = r.peek(ctx); failed != nil && constant(r.plan) {
 				return session.Completion{}, failed
 			}
@@ -140,7 +140,7 @@ func (s *Session) answer(ctx context.Context, r *running, sink session.Sink) (se
 	return r.drain(ctx, 0, sink)
 }
 
-// refuseParams is the error that a simple query has parameters: they have no values.
+// rejectParams returns the error for a parameter in a simple query, which cannot supply parameter values.
 func (s *Session) refuseParams(ctx context.Context, st *statement) error {
 	tree, err := dialect.Parse(ctx, st.text)
 	if err != nil {
@@ -156,8 +156,8 @@ func (s *Session) refuseParams(ctx context.Context, st *statement) error {
 	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", len(st.about.Params))
 }
 
-// constant reports whether a query's rows are constants. PostgreSQL computes
-// those when it plans: where that fails, the result is not described before.
+// isConstantQuery reports whether a query returns only constants. PostgreSQL evaluates those during planning, so it
+// reports an error in them before it sends the row description.
 func constant(p *plan.Plan) bool {
 	q, ok := p.Root.(*plan.Query)
 	return ok && len(p.Tables) == 0 && constantStage(q.Stage)

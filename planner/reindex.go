@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// reindex answers REINDEX. Entries of indexes are written with their rows, so there is nothing to build anew; but what it
-// names has to be there, and to be the role's own.
+// reindex executes REINDEX. Index entries are written together with their rows, so there is nothing to rebuild. It
+// only checks that the named object exists and that the current role owns it.
 func (s *Session) reindex(r *ast.Reindex) error {
 	if what := r.Kind; r.Concurrently || what != "INDEX" && what != "TABLE" {
 		if r.Concurrently {
@@ -45,7 +45,7 @@ func (s *Session) reindex(r *ast.Reindex) error {
 	return nil
 }
 
-// reindexed finds the table that REINDEX TABLE names, or that of an index.
+// reindexTarget returns the table that REINDEX TABLE names, or the table of the index that REINDEX INDEX names.
 func (s *Session) reindexed(snap *catalog.Snapshot, r *ast.Reindex) (table object.OID, err error) {
 	text := expr.QuoteIdent(r.Name.Name)
 	if r.Name.Schema != "" {
@@ -73,7 +73,8 @@ func (s *Session) reindexed(snap *catalog.Snapshot, r *ast.Reindex) (table objec
 	return table, err
 }
 
-// cluster answers CLUSTER. Rows are kept in the order of their keys, and stay so; but what it names has to be there.
+// cluster executes CLUSTER. Rows are always stored in primary key order, so it only checks that the named table and
+// index exist.
 func (s *Session) cluster(c *ast.Cluster) error {
 	if c.Table == nil {
 		return s.refuseTogether("CLUSTER")

@@ -17,26 +17,25 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// A transaction that meets a conflict is executed again: applications that were written for
-// PostgreSQL do not expect 40001. What the client was told of its statements may have been
-// sent, and the next ones may follow from it: the transaction goes on only where it
-// tells the same, row for row. Then it is as if it had come later. Writes do, and reads of what
-// has not changed.
+// A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error
+// 40001. The client may already have received results, and its later statements may depend on them. The transaction
+// therefore continues only if the replay produces the same results, row for row. The effect is as if the
+// transaction had started later. Writes, and reads of unchanged data, satisfy this condition.
 
-// step is a part of a transaction, and what its client was told.
+// replayStep records one statement or action of a transaction, and the result that the client received.
 type step struct {
-	st     statement // a copy: a prepared one may be forgotten, or get another plan
+	st     statement // a copy, because a prepared statement may be closed or replanned
 	params []datum.Datum
-	sum    uint64 // of the rows
+	sum    uint64 // checksum of the returned rows
 	tag    string
-	failed string // why it has failed: a savepoint took it back
-	nested bool   // there were savepoints
-	// savepoint, where it is not nil, is what was done to a savepoint, in place of a statement.
+	failed string // error of a failed statement that a savepoint rolled back
+	nested bool   // the statement ran inside a savepoint
+	// action, if not nil, is replayed instead of a statement. It performs a savepoint operation, for example.
 	savepoint func(*execute.Transaction) error
 }
 
-// The bounds of what is kept of a transaction, and told by one of its statements; a larger
-// one is not executed again.
+// Limits on replay. A transaction is not replayed if it has too many steps, if they are too large, or if one
+// statement returned too many rows.
 const (
 	maxSteps     = 1024
 	maxStepBytes = 1 << 20
@@ -45,13 +44,13 @@ const (
 	maxReplaying = 5 * time.Second
 )
 
-// record keeps a statement that has been executed as part of the transaction. One that has
-// failed matters only where a savepoint can take it back.
+// recordStatement records an executed statement as a replay step of the transaction. A failed statement is recorded
+// only if a savepoint can roll it back.
 func (s *Session) record(r *running, tag string, err error) {
 	if !r.joined || s.tx.fixed || err != nil && (len(s.tx.savepoints) == 0 || conflicts(err)) {
 		return
 	}
-	if r.count > maxStepRows || r.input != nil { // the rows that COPY has read are not kept
+	if r.count > maxStepRows || r.input != nil { // the input of COPY is not retained
 		s.fix()
 		return
 	}
@@ -70,10 +69,10 @@ func (s *Session) record(r *running, tag string, err error) {
 	s.addStep(&step{st: *r.st, params: r.params, sum: r.sum, tag: tag, failed: failure(err), nested: len(s.tx.savepoints) > 0}, size, weight)
 }
 
-// lastSteps are looked through for a statement that was executed before.
+// recentSteps is the number of steps that are searched for an earlier execution of the same statement.
 const lastSteps = 16
 
-// shares reports whether one of the last steps has a statement's tree and plan.
+// sharesPlanWithRecentStep reports whether a recent step has the same syntax tree and plan as st.
 func (t *transaction) shares(st *statement) bool {
 	for i := len(t.steps) - 1; i >= max(0, len(t.steps)-lastSteps); i-- {
 		if other := &t.steps[i].st; other.plan == st.plan && other.tree == st.tree {
@@ -83,7 +82,8 @@ func (t *transaction) shares(st *statement) bool {
 	return false
 }
 
-// perform does something to a savepoint of the transaction, and records it.
+// performAndRecord applies an action, such as a savepoint operation, to the transaction and records it as a replay
+// step.
 func (s *Session) perform(do func(*execute.Transaction) error) error {
 	if err := do(s.join()); err != nil {
 		return err
@@ -94,7 +94,8 @@ func (s *Session) perform(do func(*execute.Transaction) error) error {
 	return nil
 }
 
-// addStep keeps a step, if there is room. size is about what the client has sent for it, weight the memory that it refers to.
+// addStep appends a replay step, or disables replay if that would exceed a limit. size approximates the bytes that
+// the client sent for the step, and weight is the memory that the step references.
 func (s *Session) addStep(one *step, size int, weight int64) {
 	s.tx.stepBytes += size
 	if len(s.tx.steps) >= maxSteps || s.tx.stepBytes > maxStepBytes || !s.holdStep(weight+int64(unsafe.Sizeof(*one))+int64(len(one.failed))) {
@@ -108,7 +109,8 @@ func (s *Session) addStep(one *step, size int, weight int64) {
 	s.tx.steps = append(s.tx.steps, *one)
 }
 
-// holdStep reports whether there is memory for a step. Large transactions leave room for their statements to come.
+// reserveStepMemory reserves memory for a step and reports whether it succeeded. A large transaction takes only
+// spare memory, to leave enough for its later statements.
 func (s *Session) holdStep(bytes int64) bool {
 	held := &s.tx.held
 	if held.Account = s.start.Memory; held.Bytes()+bytes <= memory.SmallBytes/2 {
@@ -117,12 +119,12 @@ func (s *Session) holdStep(bytes int64) bool {
 	return held.Offer(bytes)
 }
 
-// firstSteps is room for all steps of most transactions.
+// stepBuffer is pooled storage that is large enough for the steps of most transactions.
 type firstSteps [64]step
 
 var spareSteps = sync.Pool{New: func() any { return new(firstSteps) }}
 
-// end forgets the transaction.
+// end releases the transaction's memory and resets it to the zero value.
 func (t *transaction) end() {
 	if room := t.firstSteps; room != nil {
 		clear(room[:min(len(t.steps), len(room))])
@@ -132,25 +134,26 @@ func (t *transaction) end() {
 	*t = transaction{}
 }
 
-// failure is what a client is told of an error.
+// clientErrorText returns the text of an error as the client sees it, or "" for nil.
 func failure(err error) string {
 	if err == nil {
 		return ""
 	}
 	if e := pgerror.As(err); e != nil {
-		return e.Error() + e.Detail // which names the key
+		return e.Error() + e.Detail // the detail names the key
 	}
 	return err.Error()
 }
 
-// fix says that the transaction cannot be executed again.
+// disableReplay marks the transaction as not replayable and discards its steps.
 func (s *Session) fix() {
 	s.tx.fixed, s.tx.steps, s.tx.firstSteps = true, nil, nil
 	s.tx.held.Release()
 }
 
-// once is fix for a function that a replay must not call: its effect would stay, and the client would not know of it.
-// A statement may come to it only then, by rows that have changed.
+// guardSideEffect is called by SQL functions whose side effects must not happen in a replay, because they would
+// persist without the client knowing. Outside a replay, it disables replay. During a replay, it fails; a statement
+// can first reach the function then if rows have changed.
 func (s *Session) once() error {
 	if s.tx.replaying {
 		return errToldOtherwise
@@ -159,24 +162,23 @@ func (s *Session) once() error {
 	return nil
 }
 
-// conflicts reports whether an error is 40001.
+// isConflict reports whether an error is a serialization failure (40001) or a deadlock (40P01).
 func conflicts(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.DeadlockDetected)
 }
 
-// replayable reports whether an error is a conflict of a transaction that can be executed
-// again. Its locks would be given up for that.
+// replayable reports whether err is a conflict and the transaction can be replayed. A replay releases the
+// transaction's locks, so a lock-dependent transaction cannot be replayed.
 func (s *Session) replayable(err error) bool {
-	if s.security.active() { // the earlier statements would run as another role; the top-level statement replays them
+	if s.security.active() { // earlier statements would run as the wrong role; the top-level statement replays them
 		return false
 	}
 	return s.tx.work != nil && !s.tx.fixed && !s.tx.work.ReliesOnLocks() && s.tx.replays < maxReplays && conflicts(err)
 }
 
-// replay executes the transaction's statements again, in a new one. conflict is why;
-// it is returned where they tell something else than they did, and the transaction stays as
-// it was.
+// replay re-executes the recorded steps in a new transaction. conflict is the error that caused the replay. If the
+// steps produce different results, replay restores the original transaction and returns conflict.
 func (s *Session) replay(ctx context.Context, conflict error) error {
 	was := s.tx.work
 	was.Unlock()
@@ -205,11 +207,11 @@ func (s *Session) replay(ctx context.Context, conflict error) error {
 	}
 }
 
-// replayOnce executes the statements again. An error is a conflict, or says that they
-// do not tell what they told.
+// replayOnce makes one attempt to replay the steps. An error means that there was another conflict or that a result
+// differed from the original.
 func (s *Session) replayOnce(ctx context.Context) error {
 	s.tx.work = nil
-	work := s.join() // also where there are no statements: what follows is part of it
+	work := s.join() // even without steps, because later statements need a transaction
 	select {
 	case <-time.After(time.Duration(s.tx.replays) * time.Millisecond):
 	case <-ctx.Done():
@@ -236,9 +238,9 @@ func (s *Session) replayOnce(ctx context.Context) error {
 	return nil
 }
 
-var errToldOtherwise = errors.New("a statement has another result than it had")
+var errToldOtherwise = errors.New("statement returned a different result during replay")
 
-// toEnd executes a statement that was executed before.
+// runToCompletion executes a replayed statement, discards its rows and returns its command tag.
 func (r *running) toEnd(ctx context.Context) (tag string, err error) {
 	defer r.close()
 	if err := r.start(ctx); err != nil {
@@ -255,10 +257,11 @@ func (r *running) toEnd(ctx context.Context) (tag string, err error) {
 	}
 }
 
-// rowSeed is the same for all sums of rows, which do not leave the process.
+// rowSeed is the seed for all row checksums. It can be random because the checksums never leave the process.
 var rowSeed = maphash.MakeSeed()
 
-// sumUp adds a row to what the client was told.
+// addToChecksum adds a row to the checksum of the rows returned to the client. Row order affects the checksum only
+// if the output is sorted.
 func (r *running) sumUp(ctx context.Context, row []datum.Datum) error {
 	const prime, piece, long = 1099511628211, 64 << 10, 1 << 20
 	sum := uint64(0)
@@ -272,7 +275,7 @@ func (r *running) sumUp(ctx context.Context, row []datum.Datum) error {
 			r.encoded = binary.LittleEndian.AppendUint64(r.encoded, one)
 			continue
 		}
-		if r.encoded = datum.AppendDatum(r.encoded, row[i]); len(r.encoded) > piece { // a row may have one large value many times
+		if r.encoded = datum.AppendDatum(r.encoded, row[i]); len(r.encoded) > piece { // a row may contain the same large value many times
 			sum, r.encoded = (sum+maphash.Bytes(rowSeed, r.encoded))*prime, r.encoded[:0]
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
@@ -286,7 +289,7 @@ func (r *running) sumUp(ctx context.Context, row []datum.Datum) error {
 	return nil
 }
 
-// hashAside is the hash of a long value, by turns.Aside.
+// hashLargeValue hashes a large value. It uses turns.Aside so that the caller remains cancelable.
 func hashAside(ctx context.Context, v datum.Datum) (uint64, error) {
 	sum, err := turns.Aside(ctx, func() (uint64, error) { return maphash.Bytes(rowSeed, datum.AppendDatum(nil, v)), nil })
 	if err != nil {

@@ -10,20 +10,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// UnfinishedBuilds are unique indexes and foreign keys that were being built when their node ended. Resume goes on
-// with them. That is harmless where a session is at work after all, and was not heard of: both look at all rows, in
-// transactions, and the first one that has done so is believed.
+// BuildResumer resumes builds of unique indexes and foreign keys that were orphaned when their node stopped. It is
+// harmless to resume a build whose session is still running but was not reported. Both builders check all rows in
+// transactions, and the first to finish decides the outcome.
 type UnfinishedBuilds struct {
 	backend *Backend
-	// before are the tables that had such ones when they were last looked for, and not been changed since: a session may just
-	// have begun with a new one.
+	// candidates holds the tables that had unfinished builds at the previous call of Resume, with their versions. A
+	// build is resumed only if the version is unchanged, because a session may have only just started it.
 	before map[object.OID]object.SchemaVersion
 }
 
-// UnfinishedBuilds begins to look for them. It is for one caller.
+// NewBuildResumer returns a BuildResumer, which is not safe for concurrent use.
 func (b *Backend) UnfinishedBuilds() *UnfinishedBuilds { return &UnfinishedBuilds{backend: b} }
 
-// Resume completes what was found unfinished by the last call, and still is. What the rows do not allow is taken back.
+// Resume completes the builds that the previous call found orphaned and that are still orphaned. If existing rows
+// violate the index or constraint, the build is rolled back.
 func (u *UnfinishedBuilds) Resume(ctx context.Context) {
 	b, seen := u.backend, u.before
 	u.before = make(map[object.OID]object.SchemaVersion)
@@ -53,16 +54,16 @@ func (u *UnfinishedBuilds) Resume(ctx context.Context) {
 			u.before[t.OID] = t.Version
 		default:
 			for _, id := range t.Unfinished() {
-				b.cfg.Logger.Info("the build of an index or constraint goes on, whose session has ended", "table", t.Name, "oid", id)
+				b.cfg.Logger.Info("resuming orphaned index or constraint build", "table", t.Name, "oid", id)
 				if err := b.finishBuild(ctx, t, id); err != nil {
-					b.cfg.Logger.Warn("the build of an index or constraint has failed", "table", t.Name, "oid", id, "reason", err)
+					b.cfg.Logger.Warn("could not complete index or constraint build", "table", t.Name, "oid", id, "reason", err)
 				}
 			}
 		}
 	}
 }
 
-// finishBuild builds an index or a foreign key of a table, in a session of its own.
+// finishBuild builds an index or a foreign key of a table in an internal session.
 func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.OID) error {
 	return b.inOwnSession(b.deps.Catalog.Catalog().In(0).DatabaseOf(t.Schema), func(s *Session) error {
 		return s.executeUnchecked(ctx, &plan.Plan{Tag: "ALTER TABLE", Tables: []*catalog.Table{t}, Root: &plan.AlterTable{
@@ -70,11 +71,12 @@ func (b *Backend) finishBuild(ctx context.Context, t *catalog.Table, id object.O
 	})
 }
 
-// inOwnSession does the node's own work in a database, in a session that has no client. A panic ends that work, and not the node.
+// withInternalSession runs background work in a database, in a session without a client. It converts a panic to an
+// error so that the node keeps running.
 func (b *Backend) inOwnSession(database object.OID, work func(*Session) error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			b.cfg.Logger.Error("work in the background panicked", "panic", cause, "stack", string(debug.Stack()))
+			b.cfg.Logger.Error("background work panicked", "panic", cause, "stack", string(debug.Stack()))
 			err = pgerror.Logged()
 		}
 	}()

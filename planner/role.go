@@ -12,19 +12,19 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// logins counts the sessions of each role on this node.
+// loginCounts counts the sessions of each role on this node.
 type logins struct {
 	mu       sync.Mutex
 	sessions map[object.RoleID]int // guarded by mu
 }
 
-// logIn lets a client in as the role that it names, if that may log in. A client that had to
-// prove nothing could have named the bootstrap role as well: where there is no role of its name,
-// it may do what that may.
+// logIn logs the client in as the requested role, if that role may log in. If the client did not have to
+// authenticate and the role does not exist, the session gets the privileges of the bootstrap role. That is safe
+// because the client could have requested the bootstrap role directly.
 func (s *Session) logIn(ctx context.Context) error {
 	known := s.backend.deps.Catalog
 	role := known.Catalog().Role(s.start.User)
-	if role == nil && s.start.Proved { // it may be new
+	if role == nil && s.start.Proved { // the role may have just been created
 		_ = known.Refresh(ctx)
 		role = known.Catalog().Role(s.start.User)
 	}
@@ -41,7 +41,7 @@ func (s *Session) logIn(ctx context.Context) error {
 	case s.start.Reserved && (role == nil || !role.Superuser):
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").
 			WithDetail("The remaining connection slots are reserved for superusers.").
-			WithHint("Have clients share connections, bound those of single roles with ALTER ROLE ... CONNECTION LIMIT, or raise limits.connections in the server's configuration.")
+			WithHint("Use a connection pool, limit individual roles with ALTER ROLE ... CONNECTION LIMIT, or raise limits.connections in the server's configuration.")
 	case role == nil:
 		return nil
 	}
@@ -66,13 +66,13 @@ func (s *Session) logIn(ctx context.Context) error {
 	return nil
 }
 
-// mayConnect reports whether a role may enter the database, by the node's catalog.
+// mayConnect reports whether a role has the CONNECT privilege on the database, according to the node's catalog.
 func (s *Session) mayConnect(role object.RoleID) bool {
 	need := catalog.Need{OID: s.known().DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Connect}
 	return s.known().Actor(role).Refuse(&need) == nil
 }
 
-// logOut takes the session out of the count.
+// logOut removes the session from its role's connection count.
 func (s *Session) logOut() {
 	if s.login == 0 {
 		return
@@ -86,11 +86,11 @@ func (s *Session) logOut() {
 	s.login = 0
 }
 
-// role is who the session acts as.
+// role returns the ID of the current role.
 func (s *Session) role() object.RoleID { return s.now.acting.id }
 
-// actor is who the session acts as, with all that it may do by the node's newest catalog. It is
-// asked for by each execution, and made anew only where the catalog has changed.
+// actor returns the current role with its privileges according to the node's latest catalog. Every execution calls
+// it, so the result is cached until the catalog or the role changes.
 func (s *Session) actor() *catalog.Actor {
 	snap, id := s.known(), s.role()
 	if s.acting == nil || !s.acting.Is(id, snap) {
@@ -107,13 +107,13 @@ func (s *Session) roleOf(id object.RoleID) *catalog.Role {
 	return &catalog.Role{ID: id}
 }
 
-// identity is a role as a session has come to it.
+// roleIdentity is a role ID together with the name under which the session assumed the role.
 type identity struct {
 	name string
 	id   object.RoleID
 }
 
-// authenticated is who has logged in.
+// authenticated returns the role that logged in.
 func (s *Session) authenticated() identity {
 	if s.login == 0 {
 		return identity{s.start.User, catalog.BootstrapRole}
@@ -121,7 +121,8 @@ func (s *Session) authenticated() identity {
 	return identity{s.start.User, s.login}
 }
 
-// identities are whose session it is, and as whom it executes.
+// identities returns the session user (owner) and the role selected by SET ROLE (acting), which defaults to the
+// session user.
 func (s *Session) identities() (owner, acting identity) {
 	owner = s.authenticated()
 	if name, _ := s.value("session_authorization"); name != owner.name {
@@ -134,25 +135,25 @@ func (s *Session) identities() (owner, acting identity) {
 	return owner, acting
 }
 
-// leaveRole ends what SET ROLE has begun, where the session has got another owner.
+// resetRoleOnAuthChange undoes SET ROLE if the changed parameter is session_authorization.
 func (s *Session) leaveRole(key string, local bool) {
 	if key == "session_authorization" {
 		s.assign(settings.Of("role"), "role", settings.NoRole, local)
 	}
 }
 
-// mayBecome checks a value of one of the two parameters that say who the session is: session
-// authorization is for superusers to change, roles are for their members.
+// checkIdentityChange validates a new value for the parameter role or session_authorization. Only superusers may
+// change session_authorization. SET ROLE requires membership in the target role.
 func (s *Session) mayBecome(key, name string) error {
 	login := s.authenticated()
 	if key == "role" && name == settings.NoRole || key == "session_authorization" && name == login.name {
 		return nil
 	}
 	role := s.known().Role(name)
-	if role == nil && name == login.name && s.login == 0 { // it has come in without a role of its name
+	if role == nil && name == login.name && s.login == 0 { // the client logged in under a name that has no role
 		role = s.roleOf(login.id)
 	}
-	if role == nil && s.ctx != nil { // it may be new
+	if role == nil && s.ctx != nil { // the role may have just been created
 		_ = s.backend.deps.Catalog.Refresh(s.ctx)
 		role = s.known().Role(name)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// securityMode says what code that runs as another role may do to the session.
+// securityMode determines how code that runs as another role may affect the session.
 type securityMode uint8
 
 const (
@@ -53,7 +53,7 @@ func (s *Session) runAs(role object.RoleID, mode securityMode, fn func() error) 
 	return fn()
 }
 
-// runAsDefiner is execute.Settings.RunAs.
+// runAsDefiner implements execute.Settings.RunAs.
 func (s *Session) runAsDefiner(role object.RoleID, fn func() error) error {
 	return s.runAs(role, securityDefiner, fn)
 }
@@ -67,7 +67,8 @@ func (s *Session) setSecurityContext(c securityContext) {
 	s.catalog()
 }
 
-// currentRole returns the role whose privileges apply: that of the innermost runAs, or else the one that the settings name.
+// currentRole returns the role whose privileges apply. That is the role of the innermost runAs call, if any, and
+// otherwise the role selected by the session's settings.
 func (s *Session) currentRole() identity {
 	if s.security.active() {
 		return s.security.role

@@ -15,24 +15,25 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// result is a statement in execution: rows are pulled from it.
+// statementResult is the row stream of an executing statement.
 type result interface {
 	Next(ctx context.Context) (row []datum.Datum, ok bool, err error)
-	// Tag is the command tag after the last row; rows counts those since the last
-	// time that rows were asked for.
+	// Tag returns the command tag and is called after the last row. rows is the number of rows returned since the
+	// client last requested rows.
 	Tag(rows int64) string
 	Close()
 }
 
-// kept is the result of a statement that the session itself executes.
+// staticResult is a result that is held entirely in memory. It is used for statements that the session executes
+// itself.
 type kept struct {
 	tag  string
 	rows [][]datum.Datum
-	// width is how many columns of the rows are given out; 0: all.
+	// width is the number of leading columns to return. Zero means all columns.
 	width int
 }
 
-// Next gives out the next row.
+// Next returns the next row.
 func (k *kept) Next(context.Context) ([]datum.Datum, bool, error) {
 	if len(k.rows) == 0 {
 		return nil, false, nil
@@ -45,14 +46,14 @@ func (k *kept) Next(context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// Tag is the command tag.
+// Tag returns the command tag.
 func (k *kept) Tag(int64) string { return k.tag }
 
-// Close drops the rows.
+// Close discards the rows.
 func (k *kept) Close() { k.rows = nil }
 
-// running is a statement in execution that is planned anew, and started again,
-// when that is needed and nothing of it was seen.
+// statementRun is one execution of a statement. It replans and restarts the statement if necessary, as long as no
+// row has been returned.
 type running struct {
 	s       *Session
 	st      *statement
@@ -60,42 +61,45 @@ type running struct {
 	columns []session.Column
 	result  result
 	plan    *plan.Plan // nil for a statement that the session executes itself
-	// execution is the newest one of a plan, for what it has asked.
+	// execution is the most recent execution of a plan. It supplies the partition and round counts for statement
+	// statistics.
 	execution *execute.Execution
 	tries     int
-	since     time.Time     // of the first start
-	effects   effects       // of the newest start
-	given     bool          // a row was given out
-	count     int64         // rows that next has returned
-	at        []datum.Datum // the last of them; nil: it stands on none
-	// joined says that it is part of a transaction of several statements; sum is of the rows
-	// that were given out then, in their order if they are sorted; replayed says that it
-	// is executed again.
+	since     time.Time     // start time of the first attempt
+	effects   effects       // side effects of the current attempt
+	given     bool          // true once a row has been returned
+	count     int64         // number of rows that next has returned
+	at        []datum.Datum // the row that next returned last; nil if not positioned on a row
+	// joined is true if the statement is part of a multi-statement transaction. In that case rowChecksum covers the
+	// returned rows, including their order if sorted is true. replayed is true if this run is part of a transaction
+	// replay.
 	joined, sorted, replayed bool
 	sum                      uint64
 	encoded                  []byte
 
-	peeked bool // the first row, or the end, was looked at and not given out
+	peeked bool // peek has fetched the first row (or the end), and next has not returned it yet
 	row    []datum.Datum
 	more   bool
 
-	input *copyInput // of COPY FROM
-	// partly says that it is a part of another statement; see fill. Types are those of params then.
+	input *copyInput // input of COPY FROM; nil for other statements
+	// isSubstatement is true if the statement is part of a compound statement (see runCompound). types holds the
+	// types of params for substatements.
 	partly bool
 	types  []datum.Type
 }
 
-// A statement is started again as often as it takes while it is younger than
-// restartTime, and maxRestarts times in any case where the schema changes under it. Of a circle that it waits in
-// it is told after maxCircles times: others may wait for what its session has for longer, an advisory lock.
+// A statement is restarted as often as necessary until restartTime has passed. Schema changes can restart it at
+// least maxRestarts times, regardless of the elapsed time. A deadlock is reported to the client after
+// maxDeadlockRestarts restarts, because other sessions may be waiting for something that a restart does not
+// release, such as an advisory lock.
 const (
 	maxRestarts = 16
 	maxCircles  = 8
 	restartTime = time.Minute
 )
 
-// start begins to execute the statement. What it changes is changed when start
-// returns.
+// start starts executing the statement, restarting it if necessary. All of the statement's writes have been made
+// when start returns.
 func (r *running) start(ctx context.Context) error {
 	if r.since.IsZero() {
 		r.since = r.s.backend.deps.Clock.Now()
@@ -113,7 +117,7 @@ func (r *running) start(ctx context.Context) error {
 
 func (r *running) startOnce(ctx context.Context) error {
 	s := r.s
-	if u, ok := r.st.tree.(*ast.Unsupported); ok { // it ends a transaction that has failed
+	if u, ok := r.st.tree.(*ast.Unsupported); ok { // PREPARE TRANSACTION, which ends a failed transaction
 		return r.utility(ctx, &plan.Utility{Statement: u})
 	}
 	if x := explainsPrepared(r.st.tree); x != nil {
@@ -199,7 +203,8 @@ func (r *running) startOnce(ctx context.Context) error {
 	return nil
 }
 
-// relabelled gives the values of enums among parameters the labels that they have now: one may have been renamed since they were read.
+// refreshEnumLabels updates enum parameters to their current labels. A label may have been renamed since the
+// parameters were parsed.
 func (s *Session) relabelled(params []datum.Datum, types []datum.Type) []datum.Datum {
 	for i, t := range types[:min(len(types), len(params))] {
 		if !t.OfUser() {
@@ -215,11 +220,11 @@ func (s *Session) relabelled(params []datum.Datum, types []datum.Type) []datum.D
 	return params
 }
 
-// again prepares for another start if an error asks for it; otherwise it returns
-// the error that the client is told.
+// prepareRestart prepares another attempt and returns nil if err calls for a restart. Otherwise it returns the
+// error to report to the client.
 func (r *running) again(ctx context.Context, err error) error {
 	if r.input != nil && r.tries == 0 {
-		r.since = r.s.backend.deps.Clock.Now() // the client's time to send rows does not count
+		r.since = r.s.backend.deps.Clock.Now() // do not count the time that the client took to send rows
 	}
 	replan := errors.Is(err, execute.ErrReplan)
 	if !replan && !errors.Is(err, execute.ErrRestart) {
@@ -234,7 +239,7 @@ func (r *running) again(ctx context.Context, err error) error {
 		r.result = nil
 	}
 	if r.tries++; r.tries > maxRestarts && old {
-		return pgerror.New(pgerror.SerializationFailure, "a table is being changed again and again").
+		return pgerror.New(pgerror.SerializationFailure, "could not complete the statement due to repeated concurrent schema changes").
 			WithDetail("The statement did not take effect.").WithHint("Try again.")
 	}
 	if err := r.takeBackEffects(); err != nil {
@@ -258,8 +263,8 @@ func deadlocked(err error) bool {
 	return e != nil && e.Code == pgerror.DeadlockDetected
 }
 
-// afterConflict has what came before the statement in its transaction executed again, where a
-// conflict is why it failed, so that it can be started again itself.
+// replayAfterConflict replays the transaction's earlier statements if this statement failed with a conflict. If it
+// returns nil, the statement can be restarted.
 func (r *running) afterConflict(ctx context.Context, err error) error {
 	if r.replayed || !r.s.replayable(err) {
 		return err
@@ -271,14 +276,14 @@ func (r *running) afterConflict(ctx context.Context, err error) error {
 	return r.s.replay(ctx, err)
 }
 
-// peek computes the first row ahead.
+// peek computes the first row and saves it for next.
 func (r *running) peek(ctx context.Context) (err error) {
 	r.row, r.more, err = r.pull(ctx)
 	r.peeked = err == nil
 	return err
 }
 
-// next returns the next row; false at the end.
+// next returns the next row. ok is false after the last row.
 func (r *running) next(ctx context.Context) (row []datum.Datum, ok bool, err error) {
 	if r.peeked {
 		r.peeked = false
@@ -298,8 +303,7 @@ func (r *running) next(ctx context.Context) (row []datum.Datum, ok bool, err err
 	return row, ok, err
 }
 
-// pull has the next row computed. While none was given out, the statement is
-// started again if that is needed.
+// pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *running) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
 		r.s.effects = &r.effects
@@ -320,7 +324,7 @@ func (r *running) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 			return nil, false, err
 		}
 		if !r.st.simple && !sameResult(columns, r.columns) {
-			return nil, false, pgerror.New(pgerror.SerializationFailure, "a table was changed while its rows were read").
+			return nil, false, pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being read").
 				WithDetail("The statement changed nothing.").WithHint("Try again.")
 		}
 	}
@@ -336,7 +340,7 @@ func (r *running) close() {
 	r.input = nil
 }
 
-// stop ends the execution, which can be started again.
+// stop ends the current attempt. Unlike close, it allows the statement to be restarted.
 func (r *running) stop() {
 	if r.result != nil {
 		r.result.Close()
@@ -344,12 +348,12 @@ func (r *running) stop() {
 	}
 }
 
-// drain gives out rows until the end, or until there were limit of them.
+// drain sends rows to sink until the result ends or, if limit is positive, until it has sent limit rows.
 func (r *running) drain(ctx context.Context, limit int64, sink session.Sink) (session.Completion, error) {
 	done, err := r.giveOut(ctx, limit, sink)
 	if e := pgerror.As(err); e != nil && r.execution != nil && r.execution.TookEffect() {
-		err = pgerror.New(pgerror.StatementCompletionUnknown, "the rows of the statement could not be returned: %s", e.Message).
-			WithDetail("What it writes has taken effect.")
+		err = pgerror.New(pgerror.StatementCompletionUnknown, "could not return the rows of the statement: %s", e.Message).
+			WithDetail("The statement's writes have taken effect.")
 	}
 	return done, err
 }
@@ -370,17 +374,18 @@ func (r *running) giveOut(ctx context.Context, limit int64, sink session.Sink) (
 		if !ok {
 			return session.Completion{Tag: r.result.Tag(n)}, nil
 		}
-		if r.columns == nil { // MERGE counts its rows
+		if r.columns == nil { // MERGE produces rows only to count them
 			continue
 		}
-		if err := sink.Row(row[:len(r.columns)]); err != nil { // a cursor's have keys behind
+		if err := sink.Row(row[:len(r.columns)]); err != nil { // a cursor's rows have extra key columns at the end
 			return session.Completion{}, err
 		}
 	}
 }
 
-// writing is what ends the writing of the statement's rows. Nothing does where it may have taken effect: its client
-// would hear that it was cancelled.
+// outputContext returns the context that can cancel the output of the statement's rows. If the statement may
+// already have committed, the output cannot be canceled, because the client would wrongly conclude that the
+// statement had no effect.
 func (r *running) writing(ctx context.Context) context.Context {
 	if inner, ok := r.result.(*nested); ok {
 		r = &inner.running

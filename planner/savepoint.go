@@ -8,12 +8,12 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// savepoint is SAVEPOINT. One of the same name is hidden by it.
+// savepoint executes SAVEPOINT. The new savepoint hides any earlier one with the same name.
 func (s *Session) savepoint(name string) error {
 	if s.tx.block != explicit {
 		return errOnlyInTransaction("SAVEPOINT")
 	}
-	name = strings.Clone(name) // it outlives the message
+	name = strings.Clone(name) // the name outlives the protocol message
 	if err := s.perform(func(t *execute.Transaction) error { return t.Savepoint(name) }); err != nil {
 		return err
 	}
@@ -21,7 +21,7 @@ func (s *Session) savepoint(name string) error {
 	return nil
 }
 
-// find returns the index of the newest savepoint of a name.
+// findSavepoint returns the index of the most recent savepoint with the given name.
 func (s *Session) find(name string) (int, error) {
 	for i, p := range slices.Backward(s.tx.savepoints) {
 		if p.name == name {
@@ -31,7 +31,8 @@ func (s *Session) find(name string) (int, error) {
 	return 0, pgerror.New(pgerror.InvalidSavepoint, "savepoint \"%s\" does not exist", name)
 }
 
-// release is RELEASE: what was done since belongs to what is around it.
+// releaseSavepoint executes RELEASE. Changes made since the savepoint become part of the enclosing savepoint or
+// transaction.
 func (s *Session) release(name string) error {
 	if s.tx.block != explicit {
 		return errOnlyInTransaction("RELEASE SAVEPOINT")
@@ -54,8 +55,7 @@ func (s *Session) release(name string) error {
 	return nil
 }
 
-// undoAt is what level j has to take back: 0 is the transaction, the others are
-// savepoints.
+// undoAt returns the settings undo log at savepoint depth j. Depth 0 is the transaction itself.
 func (s *Session) undoAt(j int) *undo {
 	if j == 0 {
 		return &s.tx.undo
@@ -63,8 +63,8 @@ func (s *Session) undoAt(j int) *undo {
 	return &s.tx.savepoints[j-1].undo
 }
 
-// rollbackTo is ROLLBACK TO: the transaction goes on as it was at the savepoint,
-// also one that has failed.
+// rollbackTo executes ROLLBACK TO. The transaction continues from its state at the savepoint, even if it had
+// failed.
 func (s *Session) rollbackTo(name string) error {
 	if s.tx.block != explicit {
 		return errOnlyInTransaction("ROLLBACK TO SAVEPOINT")

@@ -10,15 +10,16 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
-// scroll keeps the rows that a scrollable cursor has read, so that it can go back.
+// scrollBuffer stores the rows that a SCROLL cursor has read, so that the cursor can move backward.
 type scroll struct {
 	p    *portal
 	rows [][]datum.Datum
-	// at is the row that it stands on, from 1: 0 is before the first, and one more than there are behind the last.
+	// position is the 1-based number of the current row. 0 means before the first row, and len(rows)+1 means after
+	// the last row.
 	at int64
 }
 
-// load reads rows until there are so many. It reports whether there are.
+// load reads rows until the buffer holds n rows. It reports false if the result has fewer.
 func (c *scroll) load(ctx context.Context, n int64) (bool, error) {
 	for int64(len(c.rows)) < n && !c.p.done {
 		row, ok, err := c.p.run.next(ctx)
@@ -35,7 +36,8 @@ func (c *scroll) load(ctx context.Context, n int64) (bool, error) {
 	return int64(len(c.rows)) >= n, nil
 }
 
-// to goes to a row and returns it. Where there is none it stands before the first, or behind the last.
+// seek moves to row n and returns it. If there is no such row, the cursor ends up before the first row or after the
+// last.
 func (c *scroll) to(ctx context.Context, n int64) ([][]datum.Datum, error) {
 	if n <= 0 {
 		c.at = 0
@@ -53,7 +55,7 @@ func (c *scroll) to(ctx context.Context, n int64) ([][]datum.Datum, error) {
 	return c.rows[n-1 : n : n], nil
 }
 
-// fetch goes where a FETCH says, and returns the rows on the way.
+// fetch moves the cursor as the FETCH specifies and returns the fetched rows.
 func (c *scroll) fetch(ctx context.Context, f *ast.Fetch) ([][]datum.Datum, error) {
 	n := f.Count
 	switch {
@@ -83,7 +85,7 @@ func (c *scroll) fetch(ctx context.Context, f *ast.Fetch) ([][]datum.Datum, erro
 
 func (c *scroll) onRow() bool { return 0 < c.at && c.at <= int64(len(c.rows)) }
 
-// forth returns the next rows, up to n.
+// fetchForward returns up to n rows after the current row.
 func (c *scroll) forth(ctx context.Context, n int64) ([][]datum.Datum, error) {
 	from := min(c.at, int64(len(c.rows)))
 	want := from + n
@@ -102,9 +104,9 @@ func (c *scroll) forth(ctx context.Context, n int64) ([][]datum.Datum, error) {
 	return c.rows[from:want:want], nil
 }
 
-// back returns the rows before the present one, up to n, the nearest first.
+// fetchBackward returns up to n rows before the current row, in reverse order.
 func (c *scroll) back(n int64) [][]datum.Datum {
-	to := max(0, c.at-1-n) // rows before those that are returned
+	to := max(0, c.at-1-n) // index of the earliest row to return
 	list := slices.Clone(c.rows[to:max(0, c.at-1)])
 	slices.Reverse(list)
 	if c.at--; c.at < n {

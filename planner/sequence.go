@@ -14,14 +14,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// generated hears of a value that a sequence has given.
+// noteSequenceValue remembers a value that a sequence has generated, for currval and lastval.
 func (s *Session) generated(seq object.OID, value int64) {
 	s.lastSequence = seq
 	s.keepValue(seq, value)
 }
 
-// drawn is generated for nextval. A statement that uses no table is not executed again with its transaction, but those
-// before it are, and draw anew: its value is a step by itself, so that currval and lastval still tell it.
+// recordNextval calls noteSequenceValue for a result of nextval. A replay skips statements that use no table, but
+// it repeats the earlier statements, which draw new values. The value from a statement without tables is therefore
+// recorded as a separate replay step, so that currval and lastval still return it.
 func (s *Session) drawn(seq object.OID, value int64) error {
 	if s.tx.work == nil || s.tx.inStep {
 		s.generated(seq, value)
@@ -33,7 +34,7 @@ func (s *Session) drawn(seq object.OID, value int64) error {
 	})
 }
 
-// keepValue makes a value the one that currval tells.
+// setCurrval sets the value that currval returns for a sequence.
 func (s *Session) keepValue(seq object.OID, value int64) {
 	if s.sequences == nil {
 		s.sequences = make(map[object.OID]int64)
@@ -41,10 +42,10 @@ func (s *Session) keepValue(seq object.OID, value int64) {
 	s.sequences[seq] = value
 }
 
-// sequence serves nextval, currval and lastval.
+// sequence implements nextval, currval and lastval.
 func (s *Session) sequence(function, name string) (int64, error) {
 	if function != "nextval" {
-		if err := s.once(); err != nil { // executed again, the transaction would draw other values than the client was told
+		if err := s.once(); err != nil { // a replay would draw different values than the client received
 			return 0, err
 		}
 		s.effects.readSequences(s)
@@ -83,10 +84,11 @@ func (s *Session) sequence(function, name string) (int64, error) {
 	return 0, pgerror.NotSupported("function %s", function)
 }
 
-// mayRead are the rights of which one is enough for currval and lastval.
+// sequenceReadPrivileges are the privileges that allow currval and lastval. Any one of them is enough.
 const mayRead = privilege.Usage | privilege.Select
 
-// lastVal is lastval: currval of the sequence that has given the session its last value.
+// lastVal implements lastval. It returns currval of the sequence that most recently generated a value in this
+// session.
 func (s *Session) lastVal() (int64, error) {
 	v, ok := s.sequences[s.lastSequence]
 	seq := s.catalog().Definitions[s.lastSequence]
@@ -96,8 +98,8 @@ func (s *Session) lastVal() (int64, error) {
 	return v, s.mayUse(seq, mayRead)
 }
 
-// setSequence is setval: the next value is the one behind value, or value itself where that was
-// not taken.
+// setSequence implements setval. If taken (is_called) is true, the sequence continues after value. Otherwise its
+// next result is value itself.
 func (s *Session) setSequence(name string, value int64, taken bool) (int64, error) {
 	seq, err := s.findSequence(name)
 	if err != nil {
@@ -122,7 +124,8 @@ func (s *Session) setSequence(name string, value int64, taken bool) (int64, erro
 	return value, err
 }
 
-// mayUse refuses who has none of some rights on a sequence, and other sessions than its own.
+// checkSequencePrivilege fails if the current role has none of the given privileges on a sequence, or if it is a
+// temporary sequence of another session.
 func (s *Session) mayUse(seq *catalog.Definition, any privilege.Set) error {
 	if catalog.OthersTemporary(s.known().SchemaName(seq.Schema), s.temporary.schema) {
 		return bind.OthersTemporary()
@@ -131,7 +134,7 @@ func (s *Session) mayUse(seq *catalog.Definition, any privilege.Set) error {
 	if s.actor().Refuse(&need) == nil {
 		return nil
 	}
-	_ = s.backend.deps.Catalog.Refresh(s.ctx) // it may have been given to it just now
+	_ = s.backend.deps.Catalog.Refresh(s.ctx) // the privilege may have just been granted
 	if s.actor().Refuse(&need) == nil {
 		return nil
 	}
@@ -145,7 +148,7 @@ func (s *Session) writesSequence(function string, seq *catalog.Definition) error
 	return nil
 }
 
-// findSequence finds the sequence that a text names.
+// findSequence resolves a possibly qualified sequence name.
 func (s *Session) findSequence(text string) (seq *catalog.Definition, err error) {
 	snap, table := s.catalog(), ""
 	err = s.uncheckedRelation(text, func(n catalog.Name) bool {
@@ -160,14 +163,14 @@ func (s *Session) findSequence(text string) (seq *catalog.Definition, err error)
 	return seq, err
 }
 
-// serialSequence is pg_get_serial_sequence; empty is NULL.
+// serialSequence implements pg_get_serial_sequence. An empty result stands for NULL.
 func (s *Session) serialSequence(table, column string) (string, error) {
 	snap, t := s.catalog(), (*catalog.Table)(nil)
 	err := s.relation(table, func(n catalog.Name) bool {
 		t = snap.Names[n]
 		return t != nil || systemTable(snap, n)
 	})
-	if err != nil || t == nil { // tables of the system have no sequences
+	if err != nil || t == nil { // system tables have no sequences
 		return "", err
 	}
 	i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == column && !c.Dropped })

@@ -19,100 +19,101 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// Session is one client's session. It implements session.Session, whose rules
-// hold: one goroutine at a time.
+// Session is one client's SQL session. It implements session.Session and must be used by only one goroutine at a
+// time.
 type Session struct {
 	backend *Backend
 	start   session.Startup
-	disk    *spill.Account // for what does not fit into work_mem
-	login   object.RoleID  // who has logged in; 0: somebody without a role, who may do anything
-	acting  *catalog.Actor // see actor
-	// database is the one that the session is in, if it is not the first one, and seen the newest catalog as
-	// that has it.
+	disk    *spill.Account // temporary files for data that exceeds work_mem
+	login   object.RoleID  // role that logged in; 0 for a client without a role, which has all privileges
+	acting  *catalog.Actor // cached result of actor
+	// database is the session's database, or 0 for the cluster's first database. cachedCatalog holds the latest
+	// catalog and its filtered copy for that database.
 	database object.OID
 	seen     struct{ whole, in *catalog.Snapshot }
-	// named are the roles that SET ROLE and SET SESSION AUTHORIZATION have named, as they were then.
+	// assumedRoles maps the names used in SET ROLE and SET SESSION AUTHORIZATION to the role IDs that they had at
+	// that time.
 	named map[string]object.RoleID
 	// security overrides the current role while the session runs another role's code; see runAs.
 	security securityContext
 
-	values map[string]string // parameters that were set, by lower-case name
-	locals map[string]string // those that end with the transaction
-	resets map[string]string // what RESET goes back to, where it is not the built-in value
-	now    current           // what follows from the parameters
+	values map[string]string // parameters changed with SET, by lower-case name
+	locals map[string]string // parameters changed with SET LOCAL
+	resets map[string]string // values that RESET restores, if not the built-in defaults
+	now    current           // state computed from the parameters by refreshSettings
 
-	statements map[string]*statement // the unnamed one under ""
-	kept       memory.Hold           // for the statements
-	setTo      memory.Hold           // for the values of parameters, and for those that they had in the transaction
-	weighed    int64                 // of it, when the last transaction had ended; -1: parameters were set since
-	planning   memory.Hold           // for what is planned and executed, until Sync
-	growth     memory.Hold           // for what the last statement that was bound takes beyond that
-	computed   memory.Hold           // for values that expressions have made for one row
-	input      datum.Format          // see inputFormat
-	output     datum.Format          // see Format
-	meter      valueMeter            // of output
-	skimmed    []*statement          // of the simple query that is executed, as they were read
+	statements map[string]*statement // prepared statements; the unnamed one has the key ""
+	kept       memory.Hold           // memory for prepared statements
+	setTo      memory.Hold           // memory for parameter values, including old values saved for rollback
+	weighed    int64                 // size of settingsMemory after the last transaction; -1 if a parameter was set since
+	planning   memory.Hold           // memory for statements being planned and executed, held until Sync
+	growth     memory.Hold           // additional memory that binding the last statement needed
+	computed   memory.Hold           // memory for the values that expressions computed for the current row
+	input      datum.Format          // storage for the result of inputFormat
+	output     datum.Format          // storage for the result of Format
+	meter      valueMeter            // meter of the output format
+	skimmed    []*statement          // parsed statements of the current simple query
 	portals    map[string]*portal
-	active     *portal // the one that Execute runs
-	room       *portal // a closed portal, to be used again
-	bound      uint64  // portals that were made; see portal.serial
+	active     *portal // the portal that Execute is running
+	room       *portal // a closed portal, saved for reuse
+	bound      uint64  // source of portal.serial
 
-	functions    expr.Session    // what session functions answer
-	ctx          context.Context // of the call that runs; for pg_sleep and nextval
-	began        time.Time       // that call
+	functions    expr.Session    // values and callbacks for session-dependent SQL functions
+	ctx          context.Context // context of the current call, for functions such as pg_sleep and nextval
+	began        time.Time       // start time of the current call
 	sequences    map[object.OID]int64
-	lastSequence object.OID // that has given a value last
+	lastSequence object.OID // the sequence that most recently generated a value
 	sizes        tableSizes
 	contention   contention
 	activity     *activity
 	temporary    temporary
 	advisory     advisoryLocks
-	effects      *effects         // of the statement that is computing; nil: none is
-	listener     *notify.Listener // nil: it never listened
+	effects      *effects         // side effects of the executing statement; nil if none is executing
+	listener     *notify.Listener // nil until the first LISTEN
 
 	tx transaction
-	// alone says that the statement which is executed is the only one of its implicit
-	// transaction.
+	// singleStatement is true if the current statement is the only one in its implicit transaction.
 	alone bool
-	// executed counts statements since the last Sync or COMMIT, committed those among
-	// them that have taken effect already, because one came that is always a transaction
-	// of its own.
+	// executed counts the statements since the last Sync or COMMIT. committed counts those among them that have
+	// already taken effect, because a standalone statement such as MOVE forced an early commit.
 	executed, committed int
 	closed              bool
 }
 
-// current is what follows from the parameters. What it points to is not changed
-// (but for the time in format): executions hold it.
+// derivedSettings holds the state that is computed from the session's parameters. Running executions share the
+// values that it points to, so those must not be modified, except for the current time in format.
 type current struct {
 	format   *datum.Format
 	settings *execute.Settings
-	timeout  time.Duration // of statements
-	idle     time.Duration // of a client that is in no transaction
-	idleIn   time.Duration // of one that is in one
-	level    int           // of messages that the client wants; see severities
+	timeout  time.Duration // statement_timeout
+	idle     time.Duration // idle_session_timeout
+	idleIn   time.Duration // idle_in_transaction_session_timeout
+	level    int           // client_min_messages, as a value from severities
 	plan     planSettings
-	// owner is whose session it is, and acting as whom it executes.
+	// owner is the session user, and acting is the current role.
 	owner, acting identity
-	path          searchPath // see Session.catalog
-	noRowSecurity bool       // row_security is off: what it would hide rows from is refused
+	path          searchPath // kept up to date by Session.catalog
+	noRowSecurity bool       // row_security is off, so queries that it would filter are rejected
 
-	isolation            string // of transactions to come, as are the next
+	isolation            string // this and the next two fields are defaults for new transactions
 	readOnly, deferrable bool
 }
 
 func (s *Session) logger() *slog.Logger { return s.backend.cfg.Logger }
 
-// Format says how values are written as text now.
+// Format returns the session's current settings for converting values to and from text.
 func (s *Session) Format() *datum.Format {
 	s.output, s.meter = *s.now.format, valueMeter{timeout: s.now.timeout}
 	s.output.Meter = &s.meter
 	return &s.output
 }
 
-// valueMeter ends the reading of long parameters, and the writing of long results.
+// cancellationMeter is a datum.Meter that interrupts the parsing of large parameters and the output of large
+// results after a cancellation or timeout.
 type valueMeter struct {
-	ctx context.Context // see running.writing; nil: parameters are read
-	// Parameters are read between two calls of the session, so they have a time-out of their own.
+	ctx context.Context // from statementRun.outputContext; nil while parameters are parsed
+	// Parameters are parsed between calls into the session, when there is no context, so they have their own
+	// timeout.
 	timeout time.Duration
 	since   time.Time
 }
@@ -133,7 +134,7 @@ func (m *valueMeter) Spend(int64) error {
 	return nil
 }
 
-// IdleLimit is how long a client may be silent.
+// IdleLimit returns how long the client may stay idle, and the error to send if it exceeds that time.
 func (s *Session) IdleLimit() (time.Duration, *pgerror.Error) {
 	if s.tx.block == explicit {
 		return s.now.idleIn, errIdleInTransaction
@@ -152,7 +153,7 @@ func (s *Session) Close() {
 		return
 	}
 	s.closed = true
-	s.start.Client = nil // it hears nothing more
+	s.start.Client = nil // send nothing more to the client
 	s.rollback()
 	s.closeAllPortals()
 	s.dropTemporary()
@@ -172,8 +173,8 @@ func (s *Session) Close() {
 	s.computed.Release()
 }
 
-// begin prepares for a call that executes something. The returned context ends
-// with the statement's time-out; end must be called.
+// beginCall prepares the session for a call that executes a statement. The returned context expires at the
+// statement timeout. The caller must call the returned function when it is done.
 func (s *Session) begin(ctx context.Context) (context.Context, func()) {
 	s.began = s.backend.deps.Clock.Now()
 	s.functions.StatementTime = datum.Micros(s.began)
@@ -188,7 +189,7 @@ func (s *Session) begin(ctx context.Context) (context.Context, func()) {
 	return limited, func() { cancel(); s.end() }
 }
 
-// within returns a context that ends with the statement's time-out.
+// withStatementTimeout returns a context that expires after statement_timeout.
 func (s *Session) within(ctx context.Context) (context.Context, context.CancelFunc) {
 	if s.now.timeout <= 0 {
 		return ctx, func() {}
@@ -198,7 +199,7 @@ func (s *Session) within(ctx context.Context) (context.Context, context.CancelFu
 
 func (s *Session) end() { s.ctx = nil }
 
-// reserve takes the memory of a value that an expression is about to make.
+// reserve reserves memory for a value that an expression is about to create.
 func (s *Session) reserve(bytes int64) error {
 	ctx := s.ctx
 	if ctx == nil {
@@ -207,20 +208,21 @@ func (s *Session) reserve(bytes int64) error {
 	return s.computed.Add(ctx, bytes)
 }
 
-// inputFormat is what literals are read with: those that take much more than their text are counted.
+// inputFormat returns the format for parsing literals. It reserves memory for values that are much larger than
+// their text.
 func (s *Session) inputFormat() *datum.Format {
 	s.input = *s.now.format
 	s.input.Reserve = s.now.settings.Reserve
 	return &s.input
 }
 
-// errTimeout is what ends a statement that takes too long.
+// errTimeout is the error for a statement that exceeds statement_timeout.
 var errTimeout = pgerror.New(pgerror.QueryCanceled, "canceling statement due to statement timeout")
 
 var errCanceled = pgerror.New(pgerror.QueryCanceled, "canceling statement due to user request")
 
-// clientError is the error that the client is told: a cause of cancelling
-// instead of the context's error, and what has taken effect before.
+// clientError converts an error to the form that is sent to the client. It replaces a context error with the cause
+// of the cancellation. If earlier statements have already committed, it says so in the detail.
 func (s *Session) clientError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -235,7 +237,7 @@ func (s *Session) clientError(ctx context.Context, err error) error {
 	}
 	e := pgerror.As(err)
 	if e == nil {
-		s.logger().Error("a statement failed with an internal error", "error", err)
+		s.logger().Error("statement failed with an internal error", "error", err)
 		e = pgerror.Logged()
 	}
 	copied := *e
@@ -246,7 +248,7 @@ func (s *Session) clientError(ctx context.Context, err error) error {
 	return &copied
 }
 
-// effect tells which statements took effect where a later one has failed.
+// committedDetail returns the error detail that lists which earlier statements have already taken effect.
 func (s *Session) effect() string {
 	switch {
 	case s.committed < s.executed && s.committed == 1:
@@ -259,12 +261,12 @@ func (s *Session) effect() string {
 	return fmt.Sprintf("The %d statements before it, which were sent together with it, have taken effect.", s.committed)
 }
 
-// severities order the levels of client_min_messages.
+// severities ranks the levels of client_min_messages.
 var severities = map[string]int{
 	"DEBUG5": 0, "DEBUG4": 1, "DEBUG3": 2, "DEBUG2": 3, "DEBUG1": 4, "DEBUG": 4, "LOG": 5, "NOTICE": 6, "WARNING": 7, "ERROR": 8,
 }
 
-// notice tells the client something, if it wants to hear it.
+// notice sends a notice to the client, unless client_min_messages suppresses it.
 func (s *Session) notice(severity, code, message string) {
 	s.tell(severity, pgerror.Error{Code: code, Message: message})
 }

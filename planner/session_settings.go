@@ -19,7 +19,7 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// value returns a parameter's value as it is kept; false for one that is unknown.
+// settingValue returns a parameter's value in its stored form. It reports false if the parameter is unknown.
 func (s *Session) value(key string) (string, bool) {
 	if key == superuserKey {
 		_, set := s.identities() // as in PostgreSQL, runAs does not change it
@@ -37,10 +37,10 @@ func (s *Session) value(key string) (string, bool) {
 	return "", false
 }
 
-// superuserKey is the parameter that follows from the role.
+// superuserKey names the parameter whose value is computed from the session's role.
 const superuserKey = "is_superuser"
 
-// given returns a parameter's value if it is not the built-in one.
+// explicitSetting returns a parameter's value if something has overridden the built-in default.
 func (s *Session) given(key string) (string, bool) {
 	if v, ok := s.locals[key]; ok {
 		return v, true
@@ -52,7 +52,7 @@ func (s *Session) given(key string) (string, bool) {
 	return v, ok
 }
 
-// shown returns a parameter's value as SHOW writes it.
+// displayedSetting returns a parameter's value as SHOW displays it.
 func (s *Session) shown(key string) (string, bool) {
 	v, ok := s.value(key)
 	if known := settings.Of(key); ok && known != nil {
@@ -61,7 +61,7 @@ func (s *Session) shown(key string) (string, bool) {
 	return v, ok
 }
 
-// Parameters are the values that the client is told after start-up.
+// Parameters returns the parameter values that are reported to the client after startup.
 func (s *Session) Parameters() map[string]string {
 	out := make(map[string]string)
 	for _, known := range settings.All {
@@ -72,7 +72,8 @@ func (s *Session) Parameters() map[string]string {
 	return out
 }
 
-// readSetting reads a value; a DateStyle without a style, or without an order, keeps the one that there is.
+// parseSetting validates a value and returns its stored form. If a DateStyle value omits the style or the field
+// order, the current one is retained.
 func (s *Session) readSetting(known *settings.Setting, value string) (string, error) {
 	kept, err := known.Read(value)
 	if err == nil && known.Name == "DateStyle" {
@@ -82,8 +83,8 @@ func (s *Session) readSetting(known *settings.Setting, value string) (string, er
 	return kept, err
 }
 
-// set changes a parameter: until the end of the transaction if it is local, or else
-// for good, if the transaction commits.
+// set changes a parameter. A local change lasts until the end of the transaction. Any other change lasts for the
+// session, provided that the transaction commits.
 func (s *Session) set(name, value string, local bool) error {
 	known, key := settings.Find(name)
 	if len(value) > maxSettingBytes {
@@ -92,7 +93,7 @@ func (s *Session) set(name, value string, local bool) error {
 	if !s.setTo.Try(int64(parameterBytes + len(key) + len(value))) {
 		return pgerror.New(pgerror.OutOfMemory, "out of memory").WithDetail("The session's parameters take %d kB.", s.setTo.Bytes()>>10)
 	}
-	key, value = strings.Clone(key), strings.Clone(value) // they outlive the message
+	key, value = strings.Clone(key), strings.Clone(value) // the strings outlive the protocol message
 	if known == nil {
 		if !settings.Custom(name) {
 			return settings.ErrUnknown(name)
@@ -127,12 +128,12 @@ func (s *Session) set(name, value string, local bool) error {
 	s.assign(known, key, kept, local)
 	s.leaveRole(key, local)
 	if most := s.backend.cfg.MaxWorkMem; key == "work_mem" && most > 0 && s.now.settings.WorkMem == most && kept != strconv.FormatInt(most>>10, 10) {
-		s.notice("WARNING", pgerror.Warning, fmt.Sprintf("statements get %d kB of work_mem: limits.sort-memory in the server's configuration allows no more", most>>10))
+		s.notice("WARNING", pgerror.Warning, fmt.Sprintf("work_mem is capped at %d kB by limits.sort-memory in the server's configuration", most>>10))
 	}
 	return nil
 }
 
-// assign gives a parameter a value that is right.
+// assign stores an already validated value for a parameter.
 func (s *Session) assign(known *settings.Setting, key, value string, local bool) {
 	s.remember(key)
 	s.effects.setConfig(key, s.was(key))
@@ -146,14 +147,15 @@ func (s *Session) assign(known *settings.Setting, key, value string, local bool)
 	})
 }
 
-// The bounds of the parameters that a session has set.
+// Limits on the parameters that a session can set.
 const (
 	maxCustomSettings = 1024
 	maxSettingBytes   = 64 << 10
-	parameterBytes    = 100 // of one, beside its texts
+	parameterBytes    = 100 // memory overhead per parameter, excluding its name and value
 )
 
-// weighParameters gives back what was taken for values that are gone: each SET takes memory, also where it is undone.
+// trimSettingsMemory releases the memory reserved for parameter values that no longer exist. Every SET reserves
+// memory, even if it is later overwritten or rolled back.
 func (s *Session) weighParameters() {
 	if s.setTo.Bytes() == s.weighed {
 		return
@@ -165,12 +167,12 @@ func (s *Session) weighParameters() {
 		}
 	}
 	if less := s.setTo.Bytes() - int64(bytes); less > 0 {
-		_ = s.setTo.Add(context.Background(), -less) // what is given back is not refused
+		_ = s.setTo.Add(context.Background(), -less) // releasing memory cannot fail
 	}
 	s.weighed = s.setTo.Bytes()
 }
 
-// readSet reads a SET that is kept for sessions to come.
+// parseStoredSetting validates a SET clause that is stored for future sessions, as in ALTER ROLE ... SET.
 func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	known, key := settings.Find(st.Name)
 	switch {
@@ -193,21 +195,21 @@ func (s *Session) readSet(st *ast.Set) (name, value string, err error) {
 	}
 	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
 		written := value
-		if value, err = s.readSetting(known, value); known.HasUnit() { // it is shown as it was written
+		if value, err = s.readSetting(known, value); known.HasUnit() { // values with units are displayed as they were written
 			value = written
 		}
 	}
 	return key, value, err
 }
 
-// reset takes a parameter back to the value that the session began with.
+// reset restores a parameter to its value at the start of the session.
 func (s *Session) reset(name string, local bool) error {
 	known, key := settings.Find(name)
 	if known == nil {
 		if _, ok := s.value(key); !ok && !settings.Custom(name) {
 			return settings.ErrUnknown(name)
 		}
-		if _, ok := s.value(key); ok { // PostgreSQL keeps the placeholder, empty
+		if _, ok := s.value(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
 			s.assign(nil, key, s.resets[key], local)
 		}
 		return nil
@@ -239,7 +241,7 @@ func (s *Session) reset(name string, local bool) error {
 	return nil
 }
 
-// resetAll is RESET ALL.
+// resetAll executes RESET ALL.
 func (s *Session) resetAll() {
 	keys := slices.Collect(maps.Keys(s.values))
 	keys = slices.AppendSeq(keys, maps.Keys(s.locals))
@@ -256,13 +258,14 @@ func (s *Session) resetAll() {
 	}
 }
 
-// change makes a change and tells the client of it.
+// changeSetting calls make to change a parameter. It then recomputes the derived settings and, if necessary,
+// reports the new value to the client.
 func (s *Session) change(known *settings.Setting, key string, make func()) {
 	before, _ := s.shown(key)
 	super := s.actor().Superuser
 	make()
 	if known == nil {
-		return // a custom one: nothing follows from it
+		return // nothing depends on a custom parameter
 	}
 	after, _ := s.shown(key)
 	s.refresh()
@@ -277,7 +280,7 @@ func (s *Session) change(known *settings.Setting, key string, make func()) {
 	}
 }
 
-// refresh computes what follows from the parameters.
+// refreshSettings recomputes the derived settings from the session's parameters.
 func (s *Session) refresh() {
 	get := func(key string) string { v, _ := s.value(key); return v }
 	number := func(key string) int64 { n, _ := strconv.ParseInt(get(key), 10, 64); return n }
@@ -326,7 +329,8 @@ func (s *Session) refresh() {
 		LockTimeout: milliseconds("lock_timeout"),
 		MoveRate:    number("ssmr.move_rate"),
 		Hint:        get("ssmr.hint"),
-		// The value may also come from the client's start-up, or from ALTER ROLE, where nobody was asked.
+		// Check for a superuser here, because the value may come from the startup packet or from ALTER ROLE without
+		// a privilege check.
 		NoTriggers: get(settings.ReplicationRole) == "replica" && s.catalog().Actor(s.authenticated().id).Superuser,
 		Generated:  s.generated,
 		Builds:     s.builds,
@@ -341,11 +345,11 @@ func (s *Session) refresh() {
 	s.now = n
 	s.setFunctions()
 	s.nameApplication()
-	s.catalog() // search_path holds at once, for the rest of a statement that has set it too
+	s.catalog() // a new search_path applies immediately, even within the statement that set it
 }
 
-// severityOf is what PostgreSQL tells a SQLSTATE of a notice with: class 01 is of
-// warnings, as are values that are not used.
+// severityOf returns the severity that PostgreSQL uses for a notice with the given SQLSTATE. Class 01 and ignored
+// parameter values are warnings.
 func severityOf(code string) string {
 	if strings.HasPrefix(code, "01") || code == pgerror.InvalidParameterValue {
 		return "WARNING"

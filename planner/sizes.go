@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	// sizesAge is how old the sizes may be that joins are planned by.
+	// maxSizeAge is the maximum age of the cached table sizes that are used to plan joins.
 	sizesAge = 30 * time.Second
-	// newTablesAge is the same where a table was not there yet, or was empty.
+	// maxEmptySizeAge replaces maxSizeAge for a table that was empty or did not exist when the sizes were fetched.
 	newTablesAge = time.Second
-	// sizesPatience bounds what a plan waits for them.
+	// sizeFetchTimeout limits how long planning waits for table sizes.
 	sizesPatience = 200 * time.Millisecond
 )
 
-// knownSizes are what partitions have last said of the sizes of all tables.
+// tableSizeCache holds the table sizes that the partitions last reported.
 type knownSizes struct {
-	mu   sync.Mutex // guards the others
+	mu   sync.Mutex // guards the fields below
 	at   time.Time
 	size map[object.TableID]status.Size
 }
 
-// statistics are what the node knows of the values in a table; nil: nothing.
+// statistics returns the node's statistics for a table, or nil if there are none.
 func (b *Backend) statistics(ctx context.Context, t *catalog.Table) *statistics.Table {
 	rows, known := b.tableRows(ctx, t)
 	if !known {
@@ -36,7 +36,7 @@ func (b *Backend) statistics(ctx context.Context, t *catalog.Table) *statistics.
 	return b.deps.Executor.Statistics().Of(t, float64(rows))
 }
 
-// learnSizes has partitions say at once how large all tables are.
+// refreshSizes fetches the sizes of all tables from the partitions immediately.
 func (b *Backend) learnSizes(ctx context.Context) error {
 	all, err := b.deps.Executor.TableSizes(ctx)
 	if err != nil || all == nil {
@@ -49,7 +49,7 @@ func (b *Backend) learnSizes(ctx context.Context) error {
 	return nil
 }
 
-// counted notes how many rows a table has.
+// setRowCount updates the cached row count of a table.
 func (k *knownSizes) counted(t object.TableID, rows int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -59,16 +59,16 @@ func (k *knownSizes) counted(t object.TableID, rows int64) {
 	}
 }
 
-// tableRows is about how many rows a table has; false where that is not known.
+// tableRows returns the approximate number of rows in a table. It reports false if the number is unknown.
 func (b *Backend) tableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
 	k := &b.sizes
 	now := b.deps.Clock.Now()
 	k.mu.Lock()
 	size, known := k.size[t.ID]
 	age := now.Sub(k.at)
-	ask := age > sizesAge || size.Objects == 0 && age > newTablesAge // it may be there, or filled, since then
+	ask := age > sizesAge || size.Objects == 0 && age > newTablesAge // the table may have been created or filled since
 	if ask {
-		k.at = now // others go on with what there is
+		k.at = now // concurrent callers keep using the old sizes
 	}
 	k.mu.Unlock()
 	if !ask {

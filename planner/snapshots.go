@@ -8,14 +8,14 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// snapshots are those that transactions of this node have exported, by the identifiers that
-// their clients were told. Each can be imported until its transaction ends.
+// exportedSnapshots holds the snapshots that this node's transactions have exported, keyed by the identifiers that
+// pg_export_snapshot returned. A snapshot can be imported until the exporting transaction ends.
 type snapshots struct {
-	mu   sync.Mutex // guards byID, and that who is in it has not ended
+	mu   sync.Mutex // guards byID and keeps the exporting transactions from ending
 	byID map[string]*execute.KeptSnapshot
 }
 
-// exportSnapshot is pg_export_snapshot.
+// exportSnapshot implements pg_export_snapshot.
 func (s *Session) exportSnapshot() (string, error) {
 	if len(s.tx.savepoints) > 0 {
 		return "", pgerror.New(pgerror.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
@@ -41,7 +41,7 @@ func (s *Session) exportSnapshot() (string, error) {
 	return id, nil
 }
 
-// importSnapshot is SET TRANSACTION SNAPSHOT.
+// importSnapshot executes SET TRANSACTION SNAPSHOT.
 func (s *Session) importSnapshot(id string) error {
 	switch {
 	case s.tx.queried || len(s.tx.savepoints) > 0:
@@ -64,7 +64,7 @@ func (s *Session) importSnapshot(id string) error {
 	return nil
 }
 
-// forgetExported ends what others may import of the transaction.
+// forgetExported unregisters the transaction's exported snapshots, so that they can no longer be imported.
 func (s *Session) forgetExported() {
 	if len(s.tx.exported) == 0 {
 		return

@@ -17,39 +17,38 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// statement is a statement that has been parsed. It is not changed after it was
-// prepared, but for the plan that it uses and what it is counted as.
+// statement is a parsed statement. After it has been prepared, only its plan and its normalized form change.
 type statement struct {
 	name string
 	text string
-	tree ast.Statement // nil: an empty statement
-	// offset is added to positions in errors: the place of text in what the client
-	// sent.
+	tree ast.Statement // nil for an empty statement, or if a cached plan made parsing unnecessary
+	// offset is the position of text within the client's query string. It is added to error positions.
 	offset   int
-	declared []datum.Type // of parameters; what was inferred, once that is known
+	declared []datum.Type // parameter types; replaced by the inferred types after planning
 	settings planSettings
-	deferred bool // bound when it is executed
-	simple   bool // of a simple query: its result is described when the first row is there
+	deferred bool // the statement is not bound until it is executed
+	simple   bool // from a simple query; the columns are described only once the first row is ready
 	about    session.Statement
-	sql      bool        // by PREPARE
-	whole    string      // the PREPARE, or DECLARE, that text stands in; empty: text is all
-	since    int64       // when it was prepared
-	cursor   bool        // the query of DECLARE
-	normal   plan.Normal // see normalized
+	sql      bool        // created by the SQL statement PREPARE or DECLARE
+	whole    string      // the PREPARE or DECLARE that contains text; empty if there is none
+	since    int64       // creation time, for pg_prepared_statements
+	cursor   bool        // true for the query of a DECLARE
+	normal   plan.Normal // cached result of normalized
 
-	// shaped is what it has in common with others, if it has literals, and literals are the
-	// parameters of a plan of theirs.
+	// fingerprinted holds the statement's fingerprint if the statement has literals. literals holds their values if
+	// the statement uses the fingerprint's shared plan.
 	shaped   *shaped
 	literals []datum.Datum
-	// peek tells the values that parameters had in the first statement of a shape, which its plan is made for.
+	// peek returns a parameter's value in the statement from which a shared plan is built. The plan is optimized
+	// for those values.
 	peek func(*expr.Param) (datum.Datum, bool)
 
 	plan *plan.Plan
-	snap *catalog.Snapshot // that plan is known to be valid for
-	// planning is how long the plan took to make; 0 where it was found.
+	snap *catalog.Snapshot // the catalog snapshot for which plan is known to be valid
+	// planningTime is how long planning took. It is 0 if the plan came from the cache.
 	planning   time.Duration
-	weight     int64 // in memory, as long as there are uses: its name, and portals
-	planWeight int64 // the part of that which the plan has beyond its text
+	weight     int64 // memory reserved while the statement's name or a portal references it
+	planWeight int64 // the part of memoryBytes that the plan needs in addition to the text
 	uses       int
 }
 
@@ -67,7 +66,7 @@ func (s *Session) Parse(ctx context.Context, name, query string, paramTypes []ui
 
 func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) error {
 	if name == "" {
-		s.forget("") // also where the new one turns out to be wrong
+		s.forget("") // even if the new statement turns out to be invalid
 	} else if s.statements[name] != nil {
 		return errStatementExists(name)
 	}
@@ -109,19 +108,20 @@ func (s *Session) parse(ctx context.Context, name, query string, oids []uint32) 
 	default:
 		return pgerror.New(pgerror.SyntaxError, "cannot insert multiple commands into a prepared statement")
 	}
-	s.planning.Release() // what it was for is kept
+	s.planning.Release() // storeStatement reserves the statement's memory from here on
 	s.growth.Release()
 	return s.keep(ctx, st, st.text)
 }
 
-// analyze finds out what a statement is, with its parameters and its result.
+// analyze parses and plans a statement, or finds its cached plan, and determines its parameter types and result
+// columns.
 func (s *Session) analyze(ctx context.Context, st *statement) error {
-	// One snapshot for both: a plan that is noted as valid in a newer one than it was looked
-	// up in would be started again and again.
+	// Use the same snapshot for the lookup and for st.snap. A plan that is marked valid for a newer snapshot than
+	// it was checked against would be restarted endlessly.
 	snap := s.catalog()
 	st.settings = s.now.plan
 	if p := s.cached(st, snap); p != nil {
-		s.tx.queried = true // names are looked up
+		s.tx.queried = true // name resolution counts as a query
 		st.described(p)
 		st.plan, st.snap = p, snap
 		return nil
@@ -163,7 +163,7 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 		st.about.Columns = s.utilityColumns(tree)
 		return nil
 	}
-	s.tx.queried = true // names are looked up
+	s.tx.queried = true // name resolution counts as a query
 	p, err := s.bind(ctx, st)
 	if err != nil {
 		return err
@@ -173,7 +173,7 @@ func (s *Session) analyzeTree(ctx context.Context, st *statement, tree ast.State
 	return nil
 }
 
-// described takes over what a plan says of the statement.
+// setDescription copies the parameter types and result columns from a plan to the statement.
 func (st *statement) described(p *plan.Plan) {
 	st.about = session.Statement{Params: p.Inputs, Columns: p.Columns}
 	if !slices.ContainsFunc(st.declared, datum.Type.OfUser) {
@@ -182,14 +182,14 @@ func (st *statement) described(p *plan.Plan) {
 	}
 	declared := slices.Clone(p.Params)
 	for i, t := range st.declared[:min(len(st.declared), len(declared))] {
-		if t.OfUser() { // of a domain the plan has the type below
+		if t.OfUser() { // the plan has only the base type of a domain
 			declared[i] = t
 		}
 	}
 	st.declared = declared
 }
 
-// passes refuses, in a transaction that has failed, what does not end it.
+// rejectIfAborted fails if the transaction is aborted, unless the statement is allowed in an aborted transaction.
 func (s *Session) passes(ctx context.Context, st *statement) (err error) {
 	if !s.tx.failed {
 		return nil
@@ -205,23 +205,24 @@ func (s *Session) passes(ctx context.Context, st *statement) (err error) {
 	return nil
 }
 
-// keep keeps a prepared statement, if there is room for it, and for the text that it was read from.
+// storeStatement registers a prepared statement. It fails if the session has too many statements or lacks the
+// memory for the statement and its source text.
 func (s *Session) keep(ctx context.Context, st *statement, source string) error {
 	cfg := &s.backend.cfg
 	if len(s.statements) >= cfg.Statements {
 		return pgerror.New(pgerror.ConfigurationLimitExceeded, "too many prepared statements").
-			WithDetail("A session can have %d.", cfg.Statements).
-			WithHint("Close, or DEALLOCATE, those that are not needed.")
+			WithDetail("A session can have at most %d prepared statements.", cfg.Statements).
+			WithHint("Close or DEALLOCATE the statements that are no longer needed.")
 	}
 	if err := s.use(ctx, st, source); err != nil {
 		return err
 	}
-	st.shaped = nil // it has been planned, and what is kept is bounded by its text
+	st.shaped = nil // not needed after planning, and not covered by the memory estimate
 	s.statements[st.name] = st
 	return nil
 }
 
-// forget drops a statement, if there is one.
+// dropStatement removes a prepared statement and reports whether it existed.
 func (s *Session) forget(name string) bool {
 	st := s.statements[name]
 	if st == nil {
@@ -232,7 +233,7 @@ func (s *Session) forget(name string) bool {
 	return true
 }
 
-// source is the text that the statement came in.
+// source returns the full text that the client sent for the statement, including any PREPARE or DECLARE.
 func (st *statement) source() string {
 	if st.whole != "" {
 		return st.whole
@@ -240,10 +241,10 @@ func (st *statement) source() string {
 	return st.text
 }
 
-// use takes the memory that a statement holds which was read from a text.
+// retainStatement reserves memory for a statement that was parsed from source, and adds the first reference to it.
 func (s *Session) use(ctx context.Context, st *statement, source string) error {
 	st.since = s.functions.StatementTime
-	if st.weight = dialect.Weight(ctx, source); ctx.Err() != nil { // it may have been weighed in part
+	if st.weight = dialect.Weight(ctx, source); ctx.Err() != nil { // cancellation may have left the estimate incomplete
 		return context.Cause(ctx)
 	}
 	if st.sql {
@@ -271,10 +272,11 @@ func planWeight(p *plan.Plan) int64 {
 	return p.ConstantBytes + p.GrownBytes
 }
 
-// reweigh takes the memory of a new plan of a prepared statement: its views may have grown.
+// adjustPlanMemory updates the memory reservation of a prepared statement for a new plan. The plan may be larger,
+// for example if a view has changed.
 func (s *Session) reweigh(ctx context.Context, st *statement, p *plan.Plan) error {
 	more := planWeight(p) - st.planWeight
-	if more == 0 || s.statements[st.name] != st { // or a copy of it
+	if more == 0 || s.statements[st.name] != st { // st may be a copy, which has no reservation
 		return nil
 	}
 	err := s.kept.Add(ctx, more)
@@ -284,10 +286,10 @@ func (s *Session) reweigh(ctx context.Context, st *statement, p *plan.Plan) erro
 	return err
 }
 
-// unuse gives it back with the last use.
+// releaseStatement drops a reference to a statement, and releases its memory if that was the last reference.
 func (s *Session) unuse(st *statement) {
 	if st.uses--; st.uses == 0 {
-		_ = s.kept.Add(context.Background(), -st.weight) // what is given back is not refused
+		_ = s.kept.Add(context.Background(), -st.weight) // releasing memory cannot fail
 	}
 }
 
@@ -311,23 +313,23 @@ func (s *Session) Statement(name string) (*session.Statement, error) {
 	if s.tx.failed && st.about.Columns != nil {
 		return nil, errAborted
 	}
-	if s.tx.block == noBlock { // its parameters are read before it begins one
+	if s.tx.block == noBlock { // parameters such as 'now' are parsed before the transaction begins
 		s.now.format.Now = datum.Micros(s.backend.deps.Clock.Now())
 	}
 	return &st.about, nil
 }
 
-// CloseStatement forgets a prepared statement.
+// CloseStatement removes a prepared statement, if it exists.
 func (s *Session) CloseStatement(name string) { s.forget(name) }
 
-// sameResult reports whether two results look the same to a client.
+// sameResult reports whether two results have the same column names and types.
 func sameResult(a, b []session.Column) bool {
 	return (a == nil) == (b == nil) && slices.EqualFunc(a, b, func(x, y session.Column) bool {
 		return x.Name == y.Name && x.Type == y.Type
 	})
 }
 
-// shift moves an error's position by the characters before the statement.
+// shiftErrorPosition adds offset, the number of characters before the statement, to an error's position.
 func shift(err error, offset int) error {
 	e := pgerror.As(err)
 	if e == nil || e.Position == 0 || offset == 0 {

@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// catalogSource is what pg_catalog is computed from for this session, and what names like
-// 'account'::regclass mean in it.
+// catalogSource returns the source from which pg_catalog is computed for this session. It also resolves names such
+// as 'account'::regclass.
 func (s *Session) catalogSource() *pgcatalog.Source {
 	snap := s.catalog()
 	if have := s.now.path.source; have != nil && have.Snapshot == snap {
@@ -39,7 +39,8 @@ func (s *Session) catalogSource() *pgcatalog.Source {
 	return s.now.path.source
 }
 
-// shownPlacements says of which tables the catalog tells how they are placed. psql shows that to people, below \d.
+// shownPlacements determines for which tables pg_catalog includes placement options. For psql it includes all of
+// them, because psql displays them to the user in \d.
 func (s *Session) shownPlacements() pgcatalog.Placements {
 	if shown, _ := s.value("ssmr.show_placement"); shown == "off" {
 		return pgcatalog.NoPlacements
@@ -50,7 +51,7 @@ func (s *Session) shownPlacements() pgcatalog.Placements {
 	return pgcatalog.ChosenPlacements
 }
 
-// deparse is deparse.View, within the statement's memory.
+// deparse calls deparse.View and charges the memory to the session.
 func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	held := memory.Hold{Account: s.start.Memory}
 	defer held.Release()
@@ -61,7 +62,7 @@ func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	}, source)
 }
 
-// listCursors are the session's cursors, by name.
+// listCursors returns the session's cursors, sorted by name.
 func (s *Session) listCursors() (list []pgcatalog.Cursor) {
 	for _, name := range slices.Sorted(maps.Keys(s.portals)) {
 		if p := s.portals[name]; name != "" && p.run.st != nil {
@@ -71,7 +72,7 @@ func (s *Session) listCursors() (list []pgcatalog.Cursor) {
 	return list
 }
 
-// listPrepared are the session's prepared statements, by name.
+// listPrepared returns the session's prepared statements, sorted by name.
 func (s *Session) listPrepared() (list []pgcatalog.Prepared) {
 	for _, name := range slices.Sorted(maps.Keys(s.statements)) {
 		if st := s.statements[name]; name != "" {
@@ -81,7 +82,7 @@ func (s *Session) listPrepared() (list []pgcatalog.Prepared) {
 	return list
 }
 
-// lastValue is the last value that a sequence has given out; NULL if it has given out none.
+// lastValue returns the last value that a sequence generated, or NULL if it has not generated any.
 func (s *Session) lastValue(sequence object.OID) (datum.Datum, error) {
 	p, err := s.backend.deps.Executor.SequencePosition(s.ctx, s.tx.work, sequence)
 	if err != nil || !p.Called {
@@ -90,7 +91,8 @@ func (s *Session) lastValue(sequence object.OID) (datum.Datum, error) {
 	return datum.NewInt(p.Last), nil
 }
 
-// names is the catalog as texts of values know it (datum.Names).
+// catalogNames implements datum.Names with the session's catalog. It is used to convert reg* and enum values to and
+// from text.
 type names struct{ *Session }
 
 // NameOf implements datum.Names.
@@ -101,10 +103,11 @@ func (n names) OIDOf(t datum.Type, name string) (uint32, error) {
 	return n.catalogSource().OIDOf(t, name)
 }
 
-// Stored returns the names for the text of a stored view or policy, which were checked when it was created.
+// Stored returns the name resolver for the text of a stored view or row security policy. Privileges on those names
+// were checked when the object was created.
 func (n names) Stored() datum.Names { return storedNames{n} }
 
-// storedNames resolves names without checking the privileges on their schemas.
+// uncheckedNames resolves names without checking the privileges on their schemas.
 type storedNames struct{ names }
 
 // OIDOf implements datum.Names.
@@ -117,7 +120,7 @@ func (n names) EnumValues(t datum.Type) (name string, values []datum.Datum) {
 	return n.catalog().EnumValues(t)
 }
 
-// callCatalog serves functions like pg_get_expr.
+// callCatalog implements system information functions such as pg_get_expr.
 func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum, error) {
 	switch function {
 	case "pg_postmaster_start_time", "pg_conf_load_time":
@@ -140,20 +143,21 @@ func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum,
 	return s.catalogSource().Call(function, args)
 }
 
-// transactionNumber is a number that no other transaction has, as good as sessions can tell: they grow
-// with the time when transactions began.
+// transactionNumber returns the result of txid_current. The number increases with the transaction's start time and
+// includes part of the process ID, so it is unique in practice.
 func (s *Session) transactionNumber() int64 {
 	const sessions = 1 << 12
 	return s.functions.TransactionTime*sessions + int64(s.start.PID)%sessions
 }
 
-// tableSizes are what partitions have said of the sizes of tables, for one statement.
+// statementTableSizes caches the table sizes that the partitions reported, for the duration of one statement.
 type tableSizes struct {
-	at   int64 // when the statement began
+	at   int64 // start time of the statement
 	size map[object.TableID]status.Size
 }
 
-// tableSize counts the objects of a table, and their bytes. All partitions are asked once for a statement.
+// tableSize returns the number of objects in a table and their size in bytes. It queries the partitions only once
+// per statement.
 func (s *Session) tableSize(table object.TableID) (objects, bytes int64, err error) {
 	if s.sizes.size == nil || s.sizes.at != s.functions.StatementTime {
 		size, err := s.backend.deps.Executor.TableSizes(s.ctx)
@@ -166,7 +170,7 @@ func (s *Session) tableSize(table object.TableID) (objects, bytes int64, err err
 	return size.Objects, size.Bytes, nil
 }
 
-// listSettings are the parameters as pg_settings has them, by name.
+// listSettings returns the contents of pg_settings, sorted by name.
 func (s *Session) listSettings() []pgcatalog.Setting {
 	list := make([]pgcatalog.Setting, len(settings.All))
 	for i, known := range settings.All {

@@ -19,26 +19,29 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// Temporary tables are tables like others, in a schema that a session makes for itself, and that goes with it.
+// Temporary tables are ordinary tables in a private schema. The session creates the schema on demand and drops it
+// when it ends.
 
-// temporary is what a session knows of its temporary tables.
+// tempTableState tracks the temporary tables of a session.
 type temporary struct {
-	schema string // its name
-	made   bool   // it may be there
-	// onCommit says what is to be done with tables, where that is something, and dirty which have been written since.
+	schema string // name of the session's temporary schema
+	made   bool   // the session has tried to create the schema
+	// onCommit holds the ON COMMIT action of each table that has one other than PRESERVE ROWS. dirty marks the
+	// tables that were written since their action last ran.
 	onCommit map[object.OID]ast.OnCommit
 	dirty    map[object.OID]bool
 }
 
-// temporarySchema names the schema of a session. Process ids come again when a node starts anew, so the name has that
-// time in it, too.
+// temporarySchema returns the name of a session's temporary schema. The name includes the node's start time,
+// because process IDs are reused after a restart.
 func (b *Backend) temporarySchema(pid uint32) string {
 	return fmt.Sprint(catalog.TemporaryPrefix, pid, "_", b.incarnation())
 }
 
 func (b *Backend) incarnation() string { return strconv.FormatInt(b.started.UnixMilli(), 36) }
 
-// prepareTemporary makes the session's schema before a statement that makes something in it is bound.
+// prepareTemporary creates the session's temporary schema if the statement creates an object in it. It must be
+// called before the statement is bound.
 func (s *Session) prepareTemporary(ctx context.Context, tree ast.Statement) error {
 	var name ast.TableName
 	var kept ast.Persistence
@@ -78,7 +81,7 @@ func (s *Session) prepareTemporary(ctx context.Context, tree ast.Statement) erro
 	}})
 }
 
-// executeUnchecked executes a plan for the session, whatever its role may do.
+// executeUnchecked executes a plan without checking privileges.
 func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	p.Needs = nil
 	e, _, err := s.execute(ctx, p, nil, s.now.settings)
@@ -93,8 +96,8 @@ func (s *Session) executeUnchecked(ctx context.Context, p *plan.Plan) error {
 	}
 }
 
-// executeInternal executes a statement of the session's own, which gets rid of what is temporary.
-// READ ONLY does not forbid that; but a transaction that has begun to read one instant can drop nothing.
+// executeInternal executes an internal statement that drops or empties temporary objects. This is allowed in a READ
+// ONLY transaction, but a transaction that has started reading from a snapshot cannot drop anything.
 func (s *Session) executeInternal(ctx context.Context, text string) error {
 	if s.tx.readOnly {
 		s.tx.readOnly = false
@@ -109,12 +112,12 @@ func (s *Session) executeInternal(ctx context.Context, text string) error {
 		return err
 	}
 	if drop, ok := p.Root.(*plan.Drop); ok {
-		drop.Notices = nil // nobody has asked
+		drop.Notices = nil // the client did not issue this statement
 	}
 	return s.executeUnchecked(ctx, p)
 }
 
-// onCommit is what a statement says is to be done, at the end of a transaction, with the table that it makes.
+// onCommit returns the name and the ON COMMIT action of the table that a statement creates.
 func onCommit(tree ast.Statement) (table string, does ast.OnCommit) {
 	switch create := tree.(type) {
 	case *ast.CreateTable:
@@ -125,7 +128,8 @@ func onCommit(tree ast.Statement) (table string, does ast.OnCommit) {
 	return "", ast.PreserveRows
 }
 
-// noteTemporary learns of a temporary table that was made, and what of them is written.
+// noteTemporary is called after a statement has run. It records the ON COMMIT action of a new temporary table, and
+// marks the temporary tables that the statement wrote as dirty.
 func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 	if name, does := onCommit(tree); does != ast.PreserveRows {
 		if create, ok := p.Root.(*plan.CreateTable); ok && create.Exists {
@@ -152,11 +156,11 @@ func (s *Session) noteTemporary(p *plan.Plan, tree ast.Statement) {
 	}
 }
 
-// endTemporary does what is to be done with temporary tables before a transaction is committed.
+// runOnCommitActions executes the ON COMMIT actions of temporary tables just before a commit.
 func (s *Session) endTemporary(ctx context.Context) error {
 	if len(s.temporary.dirty) > 0 && s.tx.work != nil {
 		s.fix()
-		if err := s.tx.work.SetConstraints(ctx, nil, false); err != nil { // while the rows are there
+		if err := s.tx.work.SetConstraints(ctx, nil, false); err != nil { // check deferred constraints while the rows still exist
 			return err
 		}
 	}
@@ -177,10 +181,11 @@ func (s *Session) endTemporary(ctx context.Context) error {
 	if deletes == nil {
 		return nil
 	}
-	return s.executeInternal(ctx, "WITH "+strings.Join(deletes, ", ")+" SELECT") // one statement, as they may refer to each other
+	return s.executeInternal(ctx, "WITH "+strings.Join(deletes, ", ")+" SELECT") // one statement, because the tables may reference each other
 }
 
-// forgetDropped forgets the tables that were dropped, or never committed. It is called between transactions: ROLLBACK brings a table back.
+// forgetDropped removes the ON COMMIT actions of tables that were dropped or never committed. It must be called
+// between transactions, because ROLLBACK can restore a dropped table.
 func (s *Session) forgetDropped() {
 	for id := range s.temporary.onCommit {
 		if s.known().TableByOID(id) == nil {
@@ -189,7 +194,7 @@ func (s *Session) forgetDropped() {
 	}
 }
 
-// discardTemporary drops all that is temporary, as a part of the transaction.
+// discardTemporary drops all temporary objects as part of the current transaction.
 func (s *Session) discardTemporary(ctx context.Context) error {
 	if !s.temporary.made || s.known().Schema(s.temporary.schema) == nil {
 		return nil
@@ -197,10 +202,11 @@ func (s *Session) discardTemporary(ctx context.Context) error {
 	return s.dropSchema(ctx, s.temporary.schema)
 }
 
-// dropTimeout bounds how long the end of a session waits for its temporary tables to be dropped.
+// dropTimeout limits how long a closing session waits for its temporary tables to be dropped.
 const dropTimeout = 5 * time.Second
 
-// dropTemporary drops the temporary tables of a session that ends. Where that fails the node does it later.
+// dropTemporary drops the temporary tables of a closing session. If that fails, Backend.DropTemporary drops them
+// later.
 func (s *Session) dropTemporary() {
 	if !s.temporary.made {
 		return
@@ -209,11 +215,12 @@ func (s *Session) dropTemporary() {
 	defer cancel()
 	s.alone = true
 	if err := s.discardTemporary(ctx); err != nil {
-		s.logger().Warn("temporary tables could not be dropped", "schema", s.temporary.schema, "reason", err)
+		s.logger().Warn("could not drop temporary tables", "schema", s.temporary.schema, "reason", err)
 	}
 }
 
-// dropSchema drops a schema and all that is in it, some tables at a time where these are too many for one statement.
+// dropSchema drops a schema and its contents. If there are too many tables for one statement, it drops them in
+// batches.
 func (s *Session) dropSchema(ctx context.Context, name string) error {
 	for some := math.MaxInt; ; {
 		tables := s.tablesIn(name)
@@ -231,8 +238,8 @@ func (s *Session) dropSchema(ctx context.Context, name string) error {
 	}
 }
 
-// writesOwn reports whether all that a plan writes or locks are the session's temporary tables: a READ ONLY transaction
-// may do that.
+// writesOnlyTempTables reports whether a plan writes or locks only the session's temporary tables, which is allowed
+// in a READ ONLY transaction.
 func (s *Session) writesOwn(p *plan.Plan) bool {
 	own := s.known().Schema(s.temporary.schema)
 	if own == nil {
@@ -252,7 +259,7 @@ func (s *Session) writesOwn(p *plan.Plan) bool {
 	return query && !slices.ContainsFunc(p.Tables, func(t *catalog.Table) bool { return t.Schema != own.ID })
 }
 
-// tablesIn are the names of the tables in a schema, as SQL has them.
+// tablesIn returns the quoted, schema-qualified names of the tables in a schema.
 func (s *Session) tablesIn(name string) (tables []string) {
 	schema := s.known().Schema(name)
 	if schema == nil {
@@ -266,11 +273,11 @@ func (s *Session) tablesIn(name string) (tables []string) {
 	return tables
 }
 
-// DropTemporary drops the temporary tables that sessions have left: those that were open when the node ended without
-// a word, and those that had no time for it. own says which process ids are the node's.
+// DropTemporary drops orphaned temporary tables. They belong to sessions that were open when the node crashed, or
+// that could not drop them in time. own reports whether a process ID belongs to this node.
 func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) error {
 	schemas := b.deps.Catalog.Catalog().Schemas
-	open := b.activities.open() // who has made one of schemas and is not among them has ended
+	open := b.activities.open() // read after schemas, so a schema's session is listed unless it has ended
 	for _, schema := range schemas {
 		number, found := strings.CutPrefix(schema.Name, catalog.TemporaryPrefix)
 		number, since, _ := strings.Cut(number, "_")

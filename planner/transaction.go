@@ -11,60 +11,59 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 )
 
-// block says what a transaction consists of, and so what ends it.
+// blockKind describes how a transaction was started, which determines when it ends.
 type block uint8
 
 const (
-	// noBlock: nothing has been executed since the last transaction ended.
+	// noBlock means that nothing has been executed since the last transaction ended.
 	noBlock block = iota
-	// untilSync: the one statement of a simple query, or what is executed up to a
-	// Sync.
+	// implicitBlock covers a simple query with one statement, or the extended-protocol messages up to a Sync.
 	untilSync
-	// together: the statements of a simple query.
+	// multiStatementBlock covers a simple query with several statements.
 	together
-	// explicit: from the client's BEGIN to its COMMIT or ROLLBACK.
+	// explicitBlock lasts from the client's BEGIN to its COMMIT or ROLLBACK.
 	explicit
 )
 
-// transaction is the transaction that a session is in.
+// transaction is the state of a session's current transaction.
 type transaction struct {
 	block  block
-	failed bool // only of an explicit one; others end at once
+	failed bool // an explicit transaction is aborted; implicit ones roll back immediately
 
-	// isolation is the level that was asked for; see readsCommitted.
+	// isolation is the isolation level that the client requested. See readsCommitted for the effective level.
 	isolation            string
 	readOnly, deferrable bool
-	queried              bool // a statement was executed that reads: the modes stand
+	queried              bool // a query has run, so the transaction modes are fixed
 
-	// work is what its statements read and write; nil until one needs it. A
-	// statement that is a transaction of its own does not.
+	// txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it. A
+	// statement that runs as its own transaction does not.
 	work       *execute.Transaction
-	savepoints []savepoint // from the oldest
-	undo       undo        // of parameters that were set since it began
+	savepoints []savepoint // oldest first
+	undo       undo        // old values of the parameters set outside any savepoint
 
-	// steps are what it consists of, for executing it again; fixed says that this cannot
-	// be done.
+	// steps records the transaction's statements and actions for replay. It is empty if replayDisabled is true.
 	steps      []step
-	firstSteps *firstSteps // where steps began
+	firstSteps *firstSteps // initial backing array of steps, from stepBufferPool
 	stepBytes  int
-	held       memory.Hold // for steps
+	held       memory.Hold // memory for steps
 	replays    int
-	replaying  bool // the client hears nothing
-	nested     bool // of the step that is executed again
+	replaying  bool // a replay is running, so notices are suppressed
+	nested     bool // inSavepoint of the step that is being replayed
 	fixed      bool
-	inStep     bool // the last statement that was started is a step
+	inStep     bool // the most recently started statement will be recorded as a step
 
-	exported []string // snapshots
+	exported []string // IDs of the exported snapshots
 }
 
-// savepoint is what a session keeps of a savepoint beside execute.Transaction.
+// savepoint is the session-level state of a savepoint. execute.Transaction holds the rest.
 type savepoint struct {
 	name     string
 	readOnly bool
-	undo     undo // of parameters that were set since
+	undo     undo // old values of the parameters set since the savepoint
 }
 
-// enter begins a transaction where there is none. Its time is that of the statement.
+// enterBlock starts a transaction unless one is in progress. The transaction's start time is the start time of the
+// current statement.
 func (s *Session) enter(kind block) {
 	if s.tx.block != noBlock {
 		return
@@ -74,7 +73,7 @@ func (s *Session) enter(kind block) {
 	s.forgetDropped()
 }
 
-// join returns the transaction's reads and writes, for a statement that takes part.
+// ensureTxn returns the execute.Transaction of the current transaction, and creates it on first use.
 func (s *Session) join() *execute.Transaction {
 	if s.tx.work == nil {
 		s.tx.work = s.backend.deps.Executor.Begin(execute.TransactionOptions{
@@ -87,11 +86,11 @@ func (s *Session) join() *execute.Transaction {
 	return s.tx.work
 }
 
-// commit ends the transaction. After an error, which is 40001 or 40003, nothing of
-// it is known to have taken effect.
+// commit commits the transaction, replaying it after a conflict if possible. After an error the transaction is
+// over: either it did not take effect (40001) or its outcome is unknown (40003).
 func (s *Session) commit(ctx context.Context) error {
 	if p := s.portals[""]; p != nil && p != s.active {
-		s.dropPortal(p) // the only one, as a rule: to go through an empty map costs nothing
+		s.dropPortal(p) // usually the only portal, so the loops below see an empty map
 	}
 	err := s.holdCursors(ctx)
 	if err == nil {
@@ -125,7 +124,7 @@ func (s *Session) commit(ctx context.Context) error {
 	return nil
 }
 
-// leaveTransaction ends what lasts as long as the transaction, however that has ended.
+// leaveTransaction releases transaction-scoped state after a commit or a rollback.
 func (s *Session) leaveTransaction() {
 	s.dropLocals()
 	s.weighParameters()
@@ -135,7 +134,7 @@ func (s *Session) leaveTransaction() {
 	}
 }
 
-// rollback ends the transaction without effect.
+// rollback rolls back the transaction.
 func (s *Session) rollback() {
 	s.closePortals()
 	s.forgetExported()
@@ -150,9 +149,9 @@ func (s *Session) rollback() {
 	s.leaveTransaction()
 }
 
-// fail is what an error does: it ends an implicit transaction, and an explicit one
-// answers nothing from then on but its end, or the way back to a savepoint. What it
-// has written since is dropped at once; without a savepoint its locks, too.
+// abortOnError is called after any error. It rolls back an implicit transaction. An explicit transaction becomes
+// aborted and rejects statements until it ends or rolls back to a savepoint. Writes since the last savepoint are
+// discarded immediately. If there is no savepoint, locks are released too.
 func (s *Session) fail() {
 	switch {
 	case s.tx.block == noBlock || s.tx.failed:
@@ -180,7 +179,7 @@ func (s *Session) fail() {
 	s.takeBack(&s.tx.undo)
 }
 
-// Sync ends the implicit transaction of what was executed since the last Sync.
+// Sync ends the implicit transaction that covers the messages since the previous Sync.
 func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	switch {
 	case failed:
@@ -199,8 +198,8 @@ func (s *Session) Sync(ctx context.Context, failed bool) (err error) {
 	return err
 }
 
-// commitImplicit commits a transaction that ends by itself. Most have nothing to
-// commit: their one statement was it.
+// commitImplicit commits an implicit transaction. Usually there is nothing to commit, because its only statement
+// ran as a single command.
 func (s *Session) commitImplicit(ctx context.Context) error {
 	if s.tx.work == nil {
 		return s.commit(ctx)
@@ -210,8 +209,8 @@ func (s *Session) commitImplicit(ctx context.Context) error {
 	return s.clientError(ctx, s.commit(ctx))
 }
 
-// commitEarly commits what an implicit transaction has done so far, for a statement that
-// is always a transaction of its own, and begins the next.
+// commitEarly commits the current implicit transaction and starts a new one. It is called before a statement that
+// always runs as its own transaction.
 func (s *Session) commitEarly(ctx context.Context) error {
 	if s.tx.work == nil && len(s.tx.undo) == 0 {
 		return nil
@@ -225,7 +224,7 @@ func (s *Session) commitEarly(ctx context.Context) error {
 	return nil
 }
 
-// Status is the transaction's status.
+// Status returns the session's transaction status.
 func (s *Session) Status() session.Status {
 	switch {
 	case s.tx.block != explicit:
@@ -236,10 +235,10 @@ func (s *Session) Status() session.Status {
 	return session.Active
 }
 
-// errAborted answers everything in a transaction that has failed, but what ends it.
+// errAborted is returned for statements that are not allowed in an aborted transaction.
 var errAborted = pgerror.New(pgerror.InFailedSQLTransaction, "current transaction is aborted, commands ignored until end of transaction block")
 
-// exits reports whether a statement is executed in a transaction that has failed.
+// allowedWhenAborted reports whether a statement may run in an aborted transaction.
 func exits(tree ast.Statement) bool {
 	switch st := tree.(type) {
 	case *ast.Commit, *ast.Rollback, *ast.RollbackTo:
@@ -252,7 +251,7 @@ func exits(tree ast.Statement) bool {
 
 const prepareTransaction = "PREPARE TRANSACTION"
 
-// control executes the statements about transactions.
+// executeTransactionControl executes transaction control statements such as BEGIN, COMMIT and SAVEPOINT.
 func (s *Session) control(ctx context.Context, tree ast.Statement) (tag string, err error) {
 	switch st := tree.(type) {
 	case *ast.Begin:
@@ -276,8 +275,8 @@ func (s *Session) control(ctx context.Context, tree ast.Statement) (tag string, 
 	return "", pgerror.NotSupported("this statement").At(tree.Position())
 }
 
-// beginBlock is BEGIN. What was executed before it, since the transaction that it is
-// in began, becomes part of the client's.
+// beginBlock executes BEGIN. Earlier statements of the current implicit transaction become part of the explicit
+// transaction.
 func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 	tag := "BEGIN"
 	if st.Start {
@@ -293,7 +292,7 @@ func (s *Session) beginBlock(st *ast.Begin) (string, error) {
 	return tag, nil
 }
 
-// endBlock is COMMIT or ROLLBACK. A transaction that has failed cannot be committed.
+// endBlock executes COMMIT or ROLLBACK. COMMIT of an aborted transaction rolls it back.
 func (s *Session) endBlock(ctx context.Context, commit, chain bool) (tag string, err error) {
 	tag = "ROLLBACK"
 	if commit && !s.tx.failed {

@@ -7,14 +7,15 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// undo is what parameters were before they were set: it is kept once for each of
-// them, and for each transaction and savepoint.
+// settingsUndo is an undo log that maps each changed parameter to its value before the first change. Each
+// transaction and each savepoint has one.
 type undo map[string]before
 
-// before is what a parameter was; nil: not set.
+// savedSetting holds the session value and the SET LOCAL value of a parameter. A nil field means that the value was
+// not set.
 type before struct{ value, local *string }
 
-// merge adds what another one, that is of later changes, has to take back.
+// merge adds the entries of a later undo log. Existing entries take precedence, because they hold older values.
 func (u *undo) merge(later undo) {
 	if *u == nil {
 		*u = later
@@ -27,7 +28,8 @@ func (u *undo) merge(later undo) {
 	}
 }
 
-// remember keeps what a parameter is, before it is set.
+// saveForUndo records a parameter's current value in the innermost undo log. It must be called before the parameter
+// is changed.
 func (s *Session) remember(key string) {
 	s.weighed = -1
 	if s.security.restricted() {
@@ -54,7 +56,8 @@ func entry(m map[string]string, key string) *string {
 	return nil
 }
 
-// takeBack makes parameters what they were, and tells the client.
+// restoreSettings restores the parameter values in an undo log, reports the changes to the client, and clears the
+// log.
 func (s *Session) takeBack(u *undo) {
 	if len(*u) == 0 {
 		return
@@ -63,7 +66,7 @@ func (s *Session) takeBack(u *undo) {
 		old := (*u)[key]
 		known := settings.Of(key)
 		if known == nil && old.value == nil && s.resets[key] == "" {
-			old.value = new(string) // PostgreSQL keeps the placeholder, empty
+			old.value = new(string) // PostgreSQL keeps a custom parameter, with an empty value
 		}
 		s.change(known, key, func() {
 			restore(s.values, key, old.value)
@@ -81,7 +84,7 @@ func restore(m map[string]string, key string, value *string) {
 	m[key] = *value
 }
 
-// dropLocals ends what was set with SET LOCAL, at the end of a transaction.
+// dropLocals discards the SET LOCAL values at the end of a transaction.
 func (s *Session) dropLocals() {
 	if len(s.locals) == 0 {
 		return
@@ -91,7 +94,7 @@ func (s *Session) dropLocals() {
 		s.change(known, key, func() {
 			delete(s.locals, key)
 			if _, ok := s.value(key); known == nil && !ok {
-				s.values[key] = "" // PostgreSQL keeps the placeholder, empty
+				s.values[key] = "" // PostgreSQL keeps a custom parameter, with an empty value
 			}
 		})
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// normalized is what a statement is counted as. Its text is read for that once, or not at all where its plan was kept.
+// normalized returns the normalized form under which the statement appears in statement statistics. It is computed
+// at most once, and is taken from the plan if that was cached.
 func (st *statement) normalized(ctx context.Context) plan.Normal {
 	if st.normal.ID == 0 && st.plan != nil {
 		st.normal = st.plan.Normal
@@ -28,11 +29,11 @@ func (st *statement) normalized(ctx context.Context) plan.Normal {
 	return st.normal
 }
 
-// count adds a statement that has succeeded to what ssmr.statements tells. EXECUTE counts as the statement that
-// it names.
+// recordUsage adds a successful statement to the statistics in ssmr.statements. EXECUTE is counted as the prepared
+// statement that it runs.
 func (s *Session) count(ctx context.Context, r *running, tag string, took time.Duration) {
 	switch r.st.tree.(type) {
-	case *ast.Prepare, *ast.Deallocate: // programs make up ever new names for them
+	case *ast.Prepare, *ast.Deallocate: // applications generate an unbounded number of statement names
 		return
 	}
 	call := usage.Call{Time: took, Rows: r.count}
@@ -53,7 +54,7 @@ func (s *Session) count(ctx context.Context, r *running, tag string, took time.D
 	s.backend.usage.Count(key, normal.Text, s.start.PID, call)
 }
 
-// rowsOf is the number that a command tag ends with; 0 if there is none.
+// rowsOf returns the row count at the end of a command tag, or 0 if there is none.
 func rowsOf(tag string) int64 {
 	last := tag[strings.LastIndexByte(tag, ' ')+1:]
 	if last == "" || last[0] > '9' {
@@ -63,7 +64,8 @@ func rowsOf(tag string) int64 {
 	return rows
 }
 
-// resetUsage is pg_stat_statements_reset, of a role, a database and a query, as far as they are given and not 0.
+// resetUsage implements pg_stat_statements_reset. Its optional arguments select a role, a database and a query.
+// Zero matches everything.
 func (s *Session) resetUsage(args []datum.Datum) (datum.Datum, error) {
 	if !s.actor().Superuser {
 		return datum.Null, pgerror.New(pgerror.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")

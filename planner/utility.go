@@ -12,8 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/settings"
 )
 
-// utilityColumns describes the result of a statement that the session executes;
-// nil where it has none.
+// utilityColumns returns the result columns of a utility statement, or nil if it returns no rows.
 func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 	switch u := tree.(type) {
 	case *ast.Show:
@@ -32,8 +31,8 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 	return nil
 }
 
-// refuseTogether refuses a statement that is always a transaction of its own where
-// it stands with others.
+// rejectInTransactionBlock fails if the session is in an explicit transaction or a multi-statement simple query. It
+// is for statements that must run as their own transaction.
 func (s *Session) refuseTogether(what string) error {
 	if s.tx.block == explicit || s.tx.block == together {
 		return errNotInTransaction(what)
@@ -41,7 +40,7 @@ func (s *Session) refuseTogether(what string) error {
 	return nil
 }
 
-// utility executes a statement about the session.
+// utility executes a utility statement, which the session handles itself instead of passing it to the executor.
 func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 	s := r.s
 	tag, err := "", s.checkRestricted(u.Statement)
@@ -78,7 +77,7 @@ func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = s.deallocate(st)
 	case *ast.Discard:
 		tag, err = s.discard(ctx, st.What)
-	case *ast.Vacuum: // there is nothing to clean up
+	case *ast.Vacuum: // ssmr has nothing to vacuum
 		if tag = "ANALYZE"; !st.Analyze {
 			tag, err = "VACUUM", s.refuseTogether("VACUUM")
 		}
@@ -109,8 +108,8 @@ func (r *running) utility(ctx context.Context, u *plan.Utility) error {
 	return nil
 }
 
-// looks reports whether a statement about the session fixes the modes of its
-// transaction, as queries do: in PostgreSQL it takes a snapshot.
+// countsAsQuery reports whether a utility statement fixes the transaction modes, as a query does. These are the
+// statements that take a snapshot in PostgreSQL.
 func looks(st ast.Statement) bool {
 	switch st.(type) {
 	case *ast.Prepare, *ast.Execute, *ast.Deallocate, *ast.Discard, *ast.Vacuum, *ast.Reindex, *ast.Cluster, *ast.DeclareCursor, *ast.CloseCursor:
@@ -119,9 +118,9 @@ func looks(st ast.Statement) bool {
 	return false
 }
 
-// repeatable reports whether a transaction can be executed again that such a statement is
-// part of; begun says that others came before it. What controls the transaction is
-// recorded, and what is set before its first statement stands.
+// allowsReplay reports whether a transaction remains replayable after a utility statement. begun is true if the
+// transaction has already accessed tables. Transaction control statements are recorded as steps. Settings changed
+// before the first access still apply during a replay.
 func repeatable(st ast.Statement, begun bool) bool {
 	switch st.(type) {
 	case *ast.Show, *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.RollbackTo, *ast.Channel:
@@ -132,7 +131,7 @@ func repeatable(st ast.Statement, begun bool) bool {
 	return !begun
 }
 
-// setStatement is SET.
+// setStatement executes SET.
 func (s *Session) setStatement(st *ast.Set) error {
 	local := st.Scope == ast.LocalScope
 	if local && s.tx.block == untilSync {
@@ -159,7 +158,7 @@ func showColumns(name string) []session.Column {
 	return []session.Column{{Name: name, Type: datum.Text}}
 }
 
-// show is SHOW.
+// show executes SHOW.
 func (r *running) show(name string) error {
 	s := r.s
 	k := &kept{tag: "SHOW"}
@@ -180,7 +179,7 @@ func (r *running) show(name string) error {
 	return nil
 }
 
-// discard is DISCARD.
+// discard executes DISCARD.
 func (s *Session) discard(ctx context.Context, what ast.DiscardWhat) (string, error) {
 	switch what {
 	case ast.DiscardPlans:

@@ -1,9 +1,10 @@
-// Package plugins holds the source of the SDK: what modules get that `ssmr-server plugin init` writes.
+// Package plugins embeds the source code of the placement SDK, which `ssmr-server plugin init` copies into the
+// modules that it generates.
 package plugins
 
 import "embed"
 
-// SDK are the packages placement and placement/placementpb, with their tests.
+// SDK holds the source files of the packages placement and placement/placementpb, including their tests.
 //
 //go:embed placement/*.go placement/placementpb
 var SDK embed.FS

@@ -1,13 +1,15 @@
-// Package advisory keeps the advisory locks of all sessions: pg_advisory_lock and its kin.
+// Package advisory implements cluster-wide advisory locks, for pg_advisory_lock and related functions.
 //
-// They are in the memory of the node that leads the oracle's group. Each session has a Holder on its own
-// node, which asks the leader and remembers what it was given:
+// The lock table is in the memory of the node that leads the oracle's Raft group. Each session has a Holder on its
+// own node, which sends requests to that leader and remembers the locks that were granted:
 //
-//	holder := locks.Open(pid)
+//	holder := locks.Open(pid, role)
 //	err := holder.Lock(ctx, advisory.Lock{Key: key, Mode: advisory.Exclusive})
 //	holder.Close()
 //
-// Nodes tell the leader each second what their sessions hold. A new leader asks all nodes before it grants
-// anything, so locks outlive the leader. When a node is silent for Config.Lease, the leader gives the locks of
-// its sessions to others. The node knows that, and has ended these sessions by then.
+// Every node reports its sessions' locks to the leader once a second. A new leader collects these reports from all
+// nodes before it grants any lock, so locks survive a leader change.
+//
+// If the leader does not hear from a node for Config.Lease, it releases the locks of that node's sessions. The node
+// terminates these sessions before the lease expires.
 package advisory

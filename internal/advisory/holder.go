@@ -10,23 +10,24 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Holder has the advisory locks of one session. Its methods are called from one goroutine at a time.
+// Holder manages the advisory locks of one session. It is not safe for concurrent use.
 type Holder struct {
 	locks *Locks
 
-	// Locks.mu guards what follows.
+	// Manager.mu guards the fields below.
 	session Session
 	held    map[Key]Mode
-	busy    bool // a question was not answered yet
-	lost    bool // others may have had locks of it
+	busy    bool // a request to the leader is in flight
+	lost    bool // its locks may have been granted to other sessions
 }
 
-// Open makes the holder of a session, which has to be closed. The sessions of a role can have half of all locks; with role 0 there
-// is no such bound.
+// Open returns the Holder for a session, which the caller must close. The sessions of one role can hold at most
+// half of Config.MaxLocks. Role 0 is exempt from this quota.
 func (l *Locks) Open(pid uint32, role object.RoleID) *Holder {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Transactions are numbered from 1: the upper half is for sessions.
+	// Session IDs use the upper half of the sequence numbers, so they do not collide with transaction IDs, which
+	// start at 1.
 	l.opened++
 	l.left = lastReports
 	id := object.TransactionID{Node: l.cfg.Transport.Node(), Incarnation: l.cfg.Incarnation, Sequence: l.opened}
@@ -35,7 +36,7 @@ func (l *Locks) Open(pid uint32, role object.RoleID) *Holder {
 	return h
 }
 
-// Close gives all locks up. It does not wait.
+// Close releases all locks of the session, without waiting for the leader.
 func (h *Holder) Close() {
 	l := h.locks
 	l.mu.Lock()
@@ -46,13 +47,13 @@ func (h *Holder) Close() {
 		l.running.Go(func() {
 			ctx, cancel := context.WithTimeout(l.ctx, l.cfg.tellEvery())
 			defer cancel()
-			_, _ = h.ask(ctx, question{Wish: ends}) // else the next report tells
+			_, _ = h.ask(ctx, question{Wish: ends}) // if this fails, the next report has the same effect
 		})
 	}
 }
 
-// InTransaction says which transaction the session is in; zero: none. Who waits for its advisory locks waits
-// for what that one waits for.
+// SetTransaction records the session's current transaction, or zero if there is none. For deadlock detection, a
+// wait for one of the session's advisory locks counts as a wait for that transaction.
 func (h *Holder) InTransaction(id object.TransactionID) {
 	l := h.locks
 	l.mu.Lock()
@@ -67,7 +68,7 @@ func (h *Holder) InTransaction(id object.TransactionID) {
 	}
 }
 
-// Try gets a lock, if nobody is in the way.
+// Try acquires a lock if that is possible without waiting for another session.
 func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 	for {
 		a, err := h.ask(ctx, question{Lock: lock, Wish: tries})
@@ -77,9 +78,10 @@ func (h *Holder) Try(ctx context.Context, lock Lock) (granted bool, err error) {
 	}
 }
 
-// Lock waits for a lock. The error is the cause of ctx's end, 40P01, or says that there is no leader.
+// Lock waits until it has acquired a lock. It fails with the cause of ctx if ctx is done, with 40P01 on a deadlock,
+// or with an error if there is no leader.
 func (h *Holder) Lock(ctx context.Context, lock Lock) error {
-	circles := 0 // that were found in a row; who waits for whom is not seen at one instant, so one is not enough
+	circles := 0 // consecutive deadlocks seen; the wait graph is not a consistent snapshot, so two are required
 	for patience := firstWait; ; patience = min(2*patience, waitFor) {
 		a, err := h.ask(ctx, question{Lock: lock, Wish: waits, Patience: patience})
 		if err == nil && a.Granted {
@@ -106,8 +108,8 @@ func (h *Holder) name() object.TransactionID {
 	return h.session.name()
 }
 
-// Kept reports whether nobody else can have had a lock since this session got it. What rests on its locks must not
-// be committed otherwise.
+// LocksIntact reports whether the session has held all its locks without interruption since it acquired them. If it
+// returns false, work that depends on these locks must not be committed.
 func (h *Holder) Kept() bool {
 	l := h.locks
 	l.mu.Lock()
@@ -121,7 +123,7 @@ func (h *Holder) Kept() bool {
 	return !h.lost
 }
 
-// Unlock gives up locks that the session has.
+// Unlock releases the given locks.
 func (h *Holder) Unlock(locks ...Lock) {
 	l := h.locks
 	l.mu.Lock()
@@ -134,15 +136,15 @@ func (h *Holder) Unlock(locks ...Lock) {
 	h.release(locks...)
 }
 
-// release tells the leader that locks are neither held nor waited for. If it cannot be reached now, the next
-// report tells it.
+// release tells the leader that the session neither holds nor waits for the given locks. If the leader is
+// unreachable, it finds out from the next report.
 func (h *Holder) release(locks ...Lock) {
 	ctx, cancel := context.WithTimeout(h.locks.ctx, h.locks.cfg.tellEvery())
 	defer cancel()
 	_, _ = h.ask(ctx, question{Released: locks, Wish: releases})
 }
 
-// ask asks the leader.
+// ask sends a request to the leader and records a granted lock in h.
 func (h *Holder) ask(ctx context.Context, q question) (a answer, err error) {
 	l := h.locks
 	l.mu.Lock()
@@ -168,7 +170,7 @@ func (h *Holder) ask(ctx context.Context, q question) (a answer, err error) {
 		return answer{}, err
 	}
 	l.heard(asked)
-	if a.Term < l.term { // another leader knows nothing of it
+	if a.Term < l.term { // a newer leader does not know about this grant
 		return answer{Again: true}, nil
 	}
 	if a.Granted {

@@ -16,37 +16,38 @@ import (
 )
 
 const (
-	// waitFor bounds how long the leader keeps a question. Who waits has to ask again within waitLease.
+	// maxRequestWait is the longest time that the leader blocks on one lock request. A waiting session must repeat
+	// its request within waitLease to keep its place in the queue.
 	waitFor   = time.Second
 	waitLease = 4 * time.Second
-	// recallFor bounds how long a node may take to tell what its sessions hold.
+	// collectTimeout is how long a new leader waits for a node's report.
 	recallFor = 500 * time.Millisecond
-	// sweepEvery is how often it is looked for what has become too old.
+	// sweepInterval is the minimum time between two scans for expired sessions and waits.
 	sweepEvery = 100 * time.Millisecond
-	// manyWaits is how many may look for deadlocks whenever they have waited in vain. Where more wait, each does
-	// it less often: all nodes are asked for that.
+	// manyWaits is the number of waits up to which every session runs deadlock detection after each unsuccessful
+	// request. Above it only a random sample does, because deadlock detection queries all nodes.
 	manyWaits = 64
 )
 
-// leader answers for the locks of all sessions while its node leads.
+// leader serves the advisory lock requests of all sessions while this node leads the oracle's Raft group.
 type leader struct {
 	cfg    Config
-	recall chan struct{} // of one place: who asks the nodes what there is
+	recall chan struct{} // semaphore; held while reports are collected from the nodes
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	table table
-	term  uint64    // that the table belongs to
-	began time.Time // of the term
+	term  uint64    // the Raft term that table belongs to
+	began time.Time // when this node started to serve the term
 	swept time.Time
 	peers map[object.NodeID]*peer
 }
 
-// peer is what the leader has heard of a node in this term.
+// peer is the leader's state for one node in the current term.
 type peer struct {
 	heard       time.Time
 	incarnation uint64
-	report      uint64 // the number of the last one
-	recalled    bool   // it has told what there was when the term began
+	report      uint64 // sequence number of the node's latest report
+	recalled    bool   // the node has answered this term's request for a report
 }
 
 func newLeader(cfg Config) *leader {
@@ -58,7 +59,8 @@ func newLeader(cfg Config) *leader {
 	return s
 }
 
-// lead locks mu if this node leads. What belongs to an earlier term is forgotten.
+// lockIfLeader locks mu if this node is the leader, and returns an error otherwise. It discards any state from an
+// earlier term.
 func (s *leader) lead() error {
 	term, leads := s.cfg.Leads()
 	if !leads {
@@ -72,8 +74,8 @@ func (s *leader) lead() error {
 	return nil
 }
 
-// hear notes that a node is there. One that was started anew has lost its sessions, and so has one that is
-// silent for too long. mu is held.
+// recordContact notes that a message from node has arrived. It also drops the sessions of nodes that have restarted
+// or whose lease has expired. The caller must hold mu.
 func (s *leader) hear(node object.NodeID, incarnation uint64) *peer {
 	now := time.Now()
 	p := s.peers[node]
@@ -99,7 +101,7 @@ func (s *leader) hear(node object.NodeID, incarnation uint64) *peer {
 	return p
 }
 
-// missing lists the nodes whose sessions may have locks that the leader does not know of.
+// unreportedNodes returns the nodes whose sessions may hold locks that the leader does not know about yet.
 func (s *leader) missing() (list []object.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,7 +116,8 @@ func (s *leader) missing() (list []object.NodeID) {
 	return list
 }
 
-// complete reports whether the leader of a term knows of all locks. If need be it asks the nodes.
+// collectReports requests a report from each of the unreportedNodes. It returns true if the leader then knows about
+// all locks.
 func (s *leader) complete(ctx context.Context, term uint64) bool {
 	if len(s.missing()) == 0 {
 		return true
@@ -134,7 +137,7 @@ func (s *leader) complete(ctx context.Context, term uint64) bool {
 			if err == nil {
 				_, err = s.learn(node, report, term)
 			}
-			if err != nil { // it may be about to start, or to be given up
+			if err != nil { // back off; the node may be starting, or its lease may expire soon
 				select {
 				case <-time.After(recallFor / 10):
 				case <-ctx.Done():
@@ -149,7 +152,7 @@ func (s *leader) complete(ctx context.Context, term uint64) bool {
 func (s *leader) handleAsk(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	var q question
 	if err := format.Unmarshal(req, &q); err != nil {
-		return nil, fmt.Errorf("question for an advisory lock: %w", err)
+		return nil, fmt.Errorf("could not decode advisory lock request: %w", err)
 	}
 	if err := s.lead(); err != nil {
 		return nil, err
@@ -170,7 +173,8 @@ func (s *leader) handleAsk(ctx context.Context, _ object.NodeID, req []byte) ([]
 	return json.Marshal(&a)
 }
 
-// serve answers a question. One that waits is answered when the lock is granted, or after some time.
+// serve handles a lock request. If the request has to wait, serve returns when the lock is granted or the request
+// times out.
 func (s *leader) serve(ctx context.Context, q *question, term uint64) (answer, error) {
 	waiting, granted, err := s.take(q, term)
 	if err != nil || waiting == nil {
@@ -191,27 +195,27 @@ func (s *leader) serve(ctx context.Context, q *question, term uint64) (answer, e
 	}
 	all := s.table.waits()
 	if n := len(all); n > manyWaits && rand.IntN(n) >= manyWaits {
-		return answer{Again: true}, nil // others look for deadlocks now
+		return answer{Again: true}, nil // leave deadlock detection to other waiters this time
 	}
 	return answer{Waits: all}, nil
 }
 
-// take brings a question into the table. One that has to wait is returned.
+// applyRequest applies q to the lock table. If the session has to wait, it returns the queued waiter.
 func (s *leader) take(q *question, term uint64) (waiting *request, granted bool, err error) {
 	if err := s.lead(); err != nil {
 		return nil, false, err
 	}
 	defer s.mu.Unlock()
 	if s.term != term {
-		return nil, false, &cluster.NotLeader{} // it was lost, and won again
+		return nil, false, &cluster.NotLeader{} // this node lost the leadership and regained it
 	}
 	t := &s.table
 	if s.hear(q.Session.ID.Node, q.Session.ID.Incarnation).incarnation != q.Session.ID.Incarnation {
-		return nil, false, nil // it is of a process that is gone
+		return nil, false, nil // the request is from before the node restarted
 	}
 	o := t.owner(q.Session.ID)
 	if q.Session.Last < o.Last {
-		return nil, false, nil // it comes late
+		return nil, false, nil // a newer request has overtaken this one
 	}
 	o.Session = q.Session
 	switch {
@@ -226,10 +230,10 @@ func (s *leader) take(q *question, term uint64) (waiting *request, granted bool,
 		return nil, true, nil
 	case !t.blocked(o, q.Lock) && t.count >= s.cfg.Most:
 		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("All sessions together can have %d advisory locks.", s.cfg.Most)
+			WithDetail("At most %d advisory locks can be held in the cluster.", s.cfg.Most)
 	case !t.blocked(o, q.Lock) && q.Session.Role != 0 && t.count >= s.cfg.Most/2 && t.countOf(q.Session.Role) >= s.cfg.Most/2:
 		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("The sessions of one role can have %d advisory locks, unless it is a superuser, and all sessions together %d.", s.cfg.Most/2, s.cfg.Most)
+			WithDetail("A non-superuser role can hold at most %d advisory locks, and all roles together at most %d.", s.cfg.Most/2, s.cfg.Most)
 	case !t.blocked(o, q.Lock):
 		t.endWait(o)
 		t.grant(o, q.Lock)
@@ -240,8 +244,8 @@ func (s *leader) take(q *question, term uint64) (waiting *request, granted bool,
 	return nil, false, nil
 }
 
-// handleReport takes in what the sessions of a node hold. The answer names those whose locks others have by
-// now.
+// handleReport handles a node's periodic report of its sessions' locks. The response lists the sessions whose locks
+// have been granted to other sessions in the meantime.
 func (s *leader) handleReport(_ context.Context, node object.NodeID, req []byte) ([]byte, error) {
 	lost, err := s.learn(node, req, 0)
 	if err != nil {
@@ -250,11 +254,12 @@ func (s *leader) handleReport(_ context.Context, node object.NodeID, req []byte)
 	return json.Marshal(lost)
 }
 
-// learn takes in a report. In term the leader has asked for it; 0: it has not.
+// applyReport updates the lock table from a node's report. term is the term in which the leader requested the
+// report, or 0 for a periodic report.
 func (s *leader) learn(node object.NodeID, encoded []byte, term uint64) (lost []object.TransactionID, err error) {
 	var r report
 	if err := format.Unmarshal(encoded, &r); err != nil {
-		return nil, fmt.Errorf("report of advisory locks: %w", err)
+		return nil, fmt.Errorf("could not decode advisory lock report: %w", err)
 	}
 	if err := s.lead(); err != nil {
 		return nil, err
@@ -284,7 +289,7 @@ func (s *leader) learn(node object.NodeID, encoded []byte, term uint64) (lost []
 	return lost, nil
 }
 
-// tell returns a handler that tells what is in the table.
+// queryHandler returns an RPC handler that calls what with mu held and responds with its result.
 func (s *leader) tell(what func() any) func(context.Context, object.NodeID, []byte) ([]byte, error) {
 	return func(ctx context.Context, _ object.NodeID, _ []byte) ([]byte, error) {
 		if err := s.lead(); err != nil {

@@ -14,73 +14,75 @@ import (
 )
 
 const (
-	// tellSoon is how soon the leader hears of a new transaction.
+	// reportDelay is how long a node waits before it reports a session's new transaction to the leader.
 	tellSoon = 20 * time.Millisecond
-	// firstWait is how long the leader keeps a question that waits for the first time. After that it is looked
-	// whether the session waits for itself.
+	// firstWait is how long a lock request waits before the first deadlock check.
 	firstWait = 50 * time.Millisecond
-	// lastReports is how many reports tell that there are no sessions: a late question may have made one.
+	// trailingReports is the number of empty reports that a node sends after its last session has closed. More than
+	// one is needed because a delayed request can recreate a session on the leader.
 	lastReports = 4
 )
 
-// Transport is what this package needs of the cluster transport.
+// Transport is the subset of the cluster transport that this package uses.
 type Transport interface {
 	Node() object.NodeID
 	Handle(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 }
 
-// Config says what a node is, and who leads. All fields but Logger are needed.
+// Config configures a Manager. All fields except Lease, MaxLocks and Logger are required.
 type Config struct {
 	Transport   Transport
-	Incarnation uint64 // of the node: it grows with each start
+	Incarnation uint64 // increases with each restart of the node
 	Nodes       func() []object.NodeID
-	// Leads tells whether this node leads, and in which term; Confirm that it does still. The error is
-	// *cluster.NotLeader where it does not.
+	// Leads reports whether this node is the leader, and in which term. Confirm verifies that it is still the
+	// leader, and returns a *cluster.NotLeader if it is not.
 	Leads   func() (term uint64, leads bool)
 	Confirm func(ctx context.Context) error
-	// AskLeader calls the leader's method until it answers, or ctx ends.
+	// AskLeader calls a method on the leader, and retries until it gets a response or ctx is done.
 	AskLeader func(ctx context.Context, method uint16, req []byte) ([]byte, error)
-	// Deadlock returns 40P01 where a transaction that waits for an advisory lock waits, over others, for itself,
-	// and has to give way. waits are all who wait for advisory locks.
+	// Deadlock runs deadlock detection for a transaction that waits for an advisory lock. It returns a 40P01 error
+	// if waiter is in a wait cycle and is chosen as the victim. waits lists all current waits for advisory locks.
 	Deadlock func(ctx context.Context, waiter object.TransactionID, waits []Wait) error
-	// End ends a session of this node whose locks others may get.
+	// Terminate terminates a local session whose locks may be granted to other sessions.
 	End func(pid uint32, reason *pgerror.Error)
-	// Lease is after what time the locks of a silent node's sessions are given to others. The node ends these
-	// sessions somewhat earlier. Default: 7 s.
+	// Lease is how long the leader keeps the locks of a node that it does not hear from. The node terminates the
+	// affected sessions somewhat earlier. The default is 7 s.
 	Lease time.Duration
-	// Most bounds the locks of all sessions. Default: 16384. (PostgreSQL has room for some 6,400 of all kinds.)
+	// MaxLocks limits the number of advisory locks in the cluster. The default is 16384. For comparison, PostgreSQL
+	// has room for about 6,400 locks of all kinds.
 	Most   int
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // if nil, log output is discarded
 }
 
-// nodeLease is how long the locks of a node's sessions are theirs after the leader was last told of them.
+// nodeLease returns how long a node trusts its sessions' locks after its last contact with the leader.
 func (c *Config) nodeLease() time.Duration { return c.Lease * 5 / 7 }
 
-// tellEvery is how often the leader is told what sessions hold.
+// reportInterval returns the time between a node's periodic reports to the leader.
 func (c *Config) tellEvery() time.Duration { return c.Lease / 7 }
 
-// Locks are the advisory locks of a node's sessions.
+// Manager manages the advisory locks of one node's sessions.
 type Locks struct {
 	cfg     Config
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
-	news    chan struct{} // of one place: the leader should hear soon
+	news    chan struct{} // buffered; triggers an early report
 
-	mu      sync.Mutex // guards what follows, and fields of holders
+	mu      sync.Mutex // guards the fields below and the state of all Holders
 	holders map[object.TransactionID]*Holder
 	opened  uint64
 	reports uint64
-	left    int       // reports that are wanted still where there are no holders
-	told    time.Time // when the leader was last told, or asked
-	term    uint64    // of the last leader that has asked what sessions hold
+	left    int       // number of empty reports that remain to be sent
+	told    time.Time // when the last successful call to the leader was sent
+	term    uint64    // latest term in which a new leader requested a report
 }
 
-// New registers the methods, and tells the leader what sessions hold until Close.
+// New returns a Manager. It registers the RPC handlers and starts sending periodic reports to the leader, until
+// Close is called.
 func New(cfg Config) (*Locks, error) {
 	if cfg.Transport == nil || cfg.Nodes == nil || cfg.Leads == nil || cfg.Confirm == nil || cfg.AskLeader == nil || cfg.Deadlock == nil || cfg.End == nil {
-		return nil, errors.New("advisory: a field of the configuration is missing")
+		return nil, errors.New("advisory: a required configuration field is missing")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -99,19 +101,19 @@ func New(cfg Config) (*Locks, error) {
 	return l, nil
 }
 
-// Close ends what runs in the background. Sessions are closed before.
+// Close stops the background goroutines. All Holders must be closed first.
 func (l *Locks) Close() {
 	l.stop()
 	l.running.Wait()
 }
 
-// List lists the locks of all nodes.
+// List returns the held and awaited advisory locks of the whole cluster.
 func (l *Locks) List(ctx context.Context) (list []Entry, err error) {
 	err = l.ask(ctx, methodList, &list)
 	return list, err
 }
 
-// Waits lists who waits for whom.
+// Waits returns the wait-for edges of all sessions that wait for an advisory lock.
 func (l *Locks) Waits(ctx context.Context) (list []Wait, err error) {
 	err = l.ask(ctx, methodWaits, &list)
 	return list, err
@@ -125,8 +127,8 @@ func (l *Locks) ask(ctx context.Context, method uint16, into any) error {
 	return format.Unmarshal(b, into)
 }
 
-// handleRecall tells a new leader what sessions hold. What an earlier one has granted and they do not know of
-// yet does not count any more.
+// handleCollect answers a new leader's request for a report. From then on the node ignores grants from earlier
+// terms that are still in flight, because the report does not include them.
 func (l *Locks) handleRecall(_ context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 	var term uint64
 	if err := format.Unmarshal(req, &term); err != nil {
@@ -138,7 +140,7 @@ func (l *Locks) handleRecall(_ context.Context, _ object.NodeID, req []byte) ([]
 	return json.Marshal(l.report())
 }
 
-// report says what the node's sessions hold.
+// report returns the next report of the locks that this node's sessions hold.
 func (l *Locks) report() *report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,7 +156,7 @@ func (l *Locks) report() *report {
 	return r
 }
 
-// tell has the leader know what sessions hold.
+// reportLoop sends reports to the leader until the Manager is closed.
 func (l *Locks) tell() {
 	ticker := time.NewTicker(l.cfg.tellEvery())
 	defer ticker.Stop()
@@ -162,7 +164,7 @@ func (l *Locks) tell() {
 		select {
 		case <-ticker.C:
 		case <-l.news:
-			select { // more may follow
+			select { // wait briefly, to batch further changes
 			case <-time.After(tellSoon):
 			case <-l.ctx.Done():
 			}
@@ -211,8 +213,9 @@ func (l *Locks) tellOnce() {
 	}
 }
 
-// heard notes that the leader was told, or asked, at that time. Where it had not been for Config.Lease, as when this
-// process was stopped, others may have got the locks, and given them back since. mu is held.
+// recordContact notes a successful call to the leader that was sent at the time asked. If there had been no contact
+// for Config.Lease, for example because this process was suspended, it terminates all sessions that hold locks.
+// Other sessions may have acquired and released these locks during the gap. The caller must hold mu.
 func (l *Locks) heard(asked time.Time) {
 	if time.Since(l.told) >= l.cfg.Lease {
 		for _, h := range l.holders {
@@ -225,14 +228,15 @@ func (l *Locks) heard(asked time.Time) {
 }
 
 var errLost = pgerror.New(pgerror.AdminShutdown, "terminating connection because its advisory locks were lost").
-	WithDetail("This node was out of reach of the others for too long.")
+	WithDetail("This node could not reach the rest of the cluster for too long.")
 
-// lose ends a session that has locks which others may get. mu is held.
+// terminateHolder terminates the session of h if it holds locks, because they may be granted to other sessions. The
+// caller must hold mu.
 func (l *Locks) lose(h *Holder) {
 	if h != nil && len(h.held) > 0 {
 		clear(h.held)
 		h.lost = true
-		l.cfg.Logger.Warn("a session is ended: its advisory locks are lost", "pid", h.session.PID)
+		l.cfg.Logger.Warn("terminating session because its advisory locks were lost", "pid", h.session.PID)
 		l.running.Go(func() { l.cfg.End(h.session.PID, errLost) })
 	}
 }

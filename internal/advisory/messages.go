@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Methods on the wire: append only.
+// RPC method IDs. They are sent between nodes, so only append new ones.
 const (
 	methodAsk    uint16 = 0x0501
 	methodReport uint16 = 0x0502
@@ -15,62 +15,64 @@ const (
 	methodWaits  uint16 = 0x0505
 )
 
-// Wish says what a session wants of the leader.
+// lockAction is the operation that a lockRequest asks for.
 type wish uint8
 
 const (
-	waits    wish = iota // for a lock
-	tries                // to have it at once
-	releases             // some, and waits for none
-	ends                 // and gives up all
+	waits    wish = iota // acquire a lock, waiting if necessary
+	tries                // acquire a lock without waiting
+	releases             // release some locks and stop waiting
+	ends                 // release all locks and forget the session
 )
 
-// Session is who has advisory locks.
+// Session identifies a session that holds or waits for advisory locks.
 type Session struct {
 	ID  object.TransactionID `json:"id"`
 	PID uint32               `json:"pid"`
-	// Role is whose share its locks are of; 0: there is none.
+	// Role is the role whose quota the session's locks count against, or 0 for no quota.
 	Role object.RoleID `json:"role,omitempty"`
-	// Transaction is the one that it is in: others wait for its rows and tables.
+	// Transaction is the session's current transaction. Waits for the session's row and table locks refer to this
+	// ID.
 	Transaction object.TransactionID `json:"transaction"`
-	// Last counts what the session has asked for.
+	// LastRequest is the sequence number of the session's latest request.
 	Last uint64 `json:"last"`
 }
 
-// question is what a session asks the leader.
+// lockRequest is a request from a session to the leader.
 type question struct {
 	Session  Session       `json:"session"`
-	Lock     Lock          `json:"lock"` // that is waited for, or tried
+	Lock     Lock          `json:"lock"` // the lock to acquire
 	Released []Lock        `json:"released"`
 	Wish     wish          `json:"wish"`
-	Patience time.Duration `json:"patience"` // of one that waits; see waitFor
+	Patience time.Duration `json:"patience"` // how long to wait; capped at maxRequestWait
 }
 
 type answer struct {
-	Term    uint64 `json:"term"` // of the leader
+	Term    uint64 `json:"term"` // the leader's Raft term
 	Granted bool   `json:"granted"`
-	// Again says that the leader does not know yet who holds what, or that others look for deadlocks now.
+	// Retry asks the session to repeat the request. Either the leader has not collected all nodes' locks yet, or it
+	// leaves deadlock detection to other waiters this time.
 	Again bool `json:"again"`
-	// Waits are all that there are, where the lock was waited for in vain.
+	// Waits lists all current waits, for deadlock detection. It is set if the request timed out.
 	Waits []Wait `json:"waits"`
 }
 
-// report is what all sessions of a node hold.
+// nodeReport lists the locks that all sessions of one node hold.
 type report struct {
 	Incarnation uint64         `json:"incarnation"`
 	Number      uint64         `json:"number"`
-	Opened      uint64         `json:"opened"` // sessions until then: those that are not in Sessions are over
+	Opened      uint64         `json:"opened"` // latest session number; sessions up to it that are not listed have ended
 	Sessions    []sessionLocks `json:"sessions"`
 }
 
-// sessionLocks is what a session holds. Busy says that its last question was not answered yet.
+// sessionLocks lists the locks that one session holds. Busy means that the session has a request in flight.
 type sessionLocks struct {
 	Session Session `json:"session"`
 	Busy    bool    `json:"busy"`
 	Held    []Lock  `json:"held"`
 }
 
-// Entry is a lock that a session has, or waits for.
+// LockInfo describes a lock that a session holds or waits for.
 type Entry struct {
 	Lock    Lock    `json:"lock"`
 	Session Session `json:"session"`

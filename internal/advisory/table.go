@@ -7,17 +7,18 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Key names an advisory lock, with the words of pg_locks.
+// Key identifies an advisory lock. Class and Object correspond to classid and objid in pg_locks.
 type Key struct {
 	Class  uint32 `json:"class"`
 	Object uint32 `json:"object"`
-	// Pair says that the key was given as two numbers: these are other locks than those of one.
+	// Pair means that the key was given as two 32-bit numbers. Such keys never conflict with keys given as one
+	// 64-bit number.
 	Pair bool `json:"pair"`
-	// Database has locks of its own; 0 is the first one.
+	// Database is the database that the lock belongs to, or 0 for the initial database.
 	Database object.OID `json:"database,omitempty"`
 }
 
-// Mode is how a session has an advisory lock: shared, exclusive, or both.
+// Mode is the set of modes in which a session holds an advisory lock: shared, exclusive or both.
 type Mode uint8
 
 // The modes of advisory locks.
@@ -26,42 +27,42 @@ const (
 	Exclusive
 )
 
-// conflicts reports whether two sessions cannot have a lock in these modes at once.
+// conflicts reports whether two sessions cannot hold the same lock in the modes m and other at the same time.
 func (m Mode) conflicts(other Mode) bool {
 	return m != 0 && other != 0 && (m|other)&Exclusive != 0
 }
 
-// Lock is an advisory lock in a mode.
+// Lock is the key of an advisory lock together with a mode.
 type Lock struct {
 	Key  Key  `json:"key"`
 	Mode Mode `json:"mode"`
 }
 
-// table is the advisory locks of all sessions, in the memory of the leader.
+// lockTable holds the advisory locks of all sessions, in the leader's memory.
 type table struct {
 	locks  map[Key]*lockState
 	owners map[object.TransactionID]*owner
-	count  int // of locks that are held
+	count  int // number of held locks
 }
 
 type lockState struct {
 	holders []*owner
-	waiting []*request // in the order in which they came
+	waiting []*request // in order of arrival
 }
 
-// owner is a session that has locks, or waits for one.
+// lockOwner is a session that holds or waits for locks.
 type owner struct {
 	Session
 	held map[Key]Mode
-	wait *request // nil: it waits for none
+	wait *request // nil if the session is not waiting
 }
 
-// request is a session that waits for a lock. It asks again and again.
+// lockWaiter is a session's place in the queue for a lock. The session keeps it by repeating its request.
 type request struct {
 	by    *owner
 	lock  Lock
 	heard time.Time
-	over  chan struct{} // closed when it waits no more
+	over  chan struct{} // closed when the wait ends
 }
 
 func (t *table) clear() {
@@ -73,7 +74,7 @@ func (t *table) clear() {
 	*t = table{locks: make(map[Key]*lockState), owners: make(map[object.TransactionID]*owner)}
 }
 
-// countOf counts the locks of a role's sessions.
+// countOf returns the number of locks that the sessions of a role hold.
 func (t *table) countOf(role object.RoleID) (n int) {
 	for _, o := range t.owners {
 		if o.Role == role {
@@ -103,8 +104,8 @@ func (t *table) state(key Key) *lockState {
 	return l
 }
 
-// blocked reports whether others are in the way: who holds the lock, or has waited for it for longer. Who
-// holds the lock already, in another mode, goes before the latter.
+// blocked reports whether want conflicts with another holder or with an earlier waiter. A session that already
+// holds the lock in another mode does not queue behind waiters.
 func (t *table) blocked(o *owner, want Lock) bool {
 	l := t.locks[want.Key]
 	if l == nil {
@@ -138,7 +139,7 @@ func (t *table) grant(o *owner, lock Lock) {
 	o.held[lock.Key] |= lock.Mode
 }
 
-// enqueue has a session wait for a lock, or go on waiting.
+// enqueue queues a session for a lock, or renews its existing wait for that lock.
 func (t *table) enqueue(o *owner, lock Lock, now time.Time) *request {
 	if o.wait != nil && o.wait.lock != lock {
 		t.endWait(o)
@@ -152,7 +153,7 @@ func (t *table) enqueue(o *owner, lock Lock, now time.Time) *request {
 	return o.wait
 }
 
-// endWait has a session wait no more.
+// endWait cancels the session's wait, if it has one.
 func (t *table) endWait(o *owner) {
 	if o.wait != nil {
 		key := o.wait.lock.Key
@@ -168,7 +169,7 @@ func (t *table) dequeue(r *request) {
 	close(r.over)
 }
 
-// release gives up a lock in some modes.
+// release releases the given modes of a lock.
 func (t *table) release(o *owner, lock Lock) {
 	had := o.held[lock.Key]
 	if had&lock.Mode == 0 {
@@ -185,7 +186,7 @@ func (t *table) release(o *owner, lock Lock) {
 	t.wake(lock.Key)
 }
 
-// wake grants a lock to those who can have it now.
+// wake grants a lock to the waiters that are no longer blocked.
 func (t *table) wake(key Key) {
 	l := t.locks[key]
 	for _, r := range slices.Clone(l.waiting) {
@@ -199,7 +200,7 @@ func (t *table) wake(key Key) {
 	}
 }
 
-// drop gives up all that a session has and waits for.
+// drop removes a session, cancels its wait and releases all its locks.
 func (t *table) drop(o *owner) {
 	delete(t.owners, o.ID)
 	t.endWait(o)
@@ -208,8 +209,8 @@ func (t *table) drop(o *owner) {
 	}
 }
 
-// reconcile has a session hold what its node says, unless the leader knows better. It reports false where
-// another one has its locks.
+// reconcile updates a session's locks to match its node's report, unless the leader has seen a newer request from
+// the session. It returns false if another session now holds a conflicting lock.
 func (t *table) reconcile(s *sessionLocks) bool {
 	o := t.owner(s.Session.ID)
 	if s.Session.Last < o.Last {
@@ -239,20 +240,21 @@ func (t *table) reconcile(s *sessionLocks) bool {
 	return true
 }
 
-// Wait is a transaction that waits for another one. Sessions that are in none stand for themselves.
+// Wait records that one transaction waits for another. A session that is not in a transaction is identified by its
+// session ID.
 type Wait struct {
 	Waiter object.TransactionID `json:"waiter"`
 	Holder object.TransactionID `json:"holder"`
 }
 
-// maxWaits bounds the waits that are told to one who looks for a deadlock.
+// maxWaits limits the number of waits that are returned for deadlock detection.
 const maxWaits = 1 << 14
 
-// waits lists who waits for whom. Who waits behind another one waits for those that this one waits for: so the
-// list is short where many want the same lock.
+// waits returns the wait-for edges. A session that is queued behind another waiter is listed as waiting for the
+// holders that block that waiter. This keeps the list short if many sessions wait for the same lock.
 func (t *table) waits() (list []Wait) {
 	for key, l := range t.locks {
-		var before Mode // of those who have waited for longer
+		var before Mode // modes requested by earlier waiters
 		for _, r := range l.waiting {
 			mode := r.lock.Mode
 			if r.by.held[key] == 0 {
@@ -272,7 +274,7 @@ func (t *table) waits() (list []Wait) {
 	return list
 }
 
-// name is what others know a session by who wait for it.
+// waitGraphID returns the ID that represents the session in the wait-for graph.
 func (s *Session) name() object.TransactionID {
 	if s.Transaction.IsZero() {
 		return s.ID
@@ -280,7 +282,7 @@ func (s *Session) name() object.TransactionID {
 	return s.Transaction
 }
 
-// list lists all locks, and who waits for one.
+// list returns all held and awaited locks.
 func (t *table) list() []Entry {
 	list := []Entry{}
 	for _, o := range t.owners {

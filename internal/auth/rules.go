@@ -7,32 +7,32 @@ import (
 	"strings"
 )
 
-// Method is how a client proves who it is.
+// Method is an authentication method.
 type Method string
 
-// The methods, as they are written in rules.
+// The authentication methods, as they are written in rules.
 const (
-	Trust       Method = "trust"         // it need not
-	Reject      Method = "reject"        // it cannot
-	Password    Method = "scram-sha-256" // by a password, which does not travel
-	Certificate Method = "cert"          // by a certificate whose common name is the user's
+	Trust       Method = "trust"         // admit without authentication
+	Reject      Method = "reject"        // always reject
+	Password    Method = "scram-sha-256" // password, verified without being transmitted
+	Certificate Method = "cert"          // client certificate whose common name is the user name
 )
 
-// Rule is one rule.
+// Rule is one access rule, like a line of pg_hba.conf.
 type Rule struct {
-	Text   string // as it was written
+	Text   string // the rule's source text
 	Method Method
-	// Verified says that the client has to show a certificate beside what Method demands, and
-	// Named that this has to be the user's.
+	// RequireCert is true if the client must present a valid certificate in addition to Method. RequireCertName is
+	// true if the certificate's common name must also be the user name.
 	Verified, Named bool
 
-	encrypted *bool // nil: either way
+	encrypted *bool // whether TLS must be on or off; nil matches both
 	databases []name
 	users     []name
-	addresses []netip.Prefix // nil: all
+	addresses []netip.Prefix // nil matches all addresses
 }
 
-// name is one word of a list. Quoted ones are no keywords.
+// ruleToken is one element of a comma-separated field in a rule. A quoted token is never a keyword.
 type name struct {
 	text   string
 	quoted bool
@@ -40,19 +40,19 @@ type name struct {
 
 func (n name) is(keyword string) bool { return !n.quoted && n.text == keyword }
 
-// Rules are asked in their order.
+// Rules is an ordered list of access rules. The first match wins.
 type Rules []Rule
 
-// Client is a connection before its session.
+// Client holds the properties of a connection that rules are matched against.
 type Client struct {
 	User, Database string
 	Address        netip.Addr
 	Encrypted      bool
-	// Member reports whether the user is a member of a role; nil: of none.
+	// Member reports whether the user is a member of a role. If it is nil, the user is a member of no role.
 	Member func(role string) bool
 }
 
-// Match returns the first rule that fits; nil where none does.
+// Match returns the first rule that matches the client, or nil if none does.
 func (r Rules) Match(c *Client) *Rule {
 	for i := range r {
 		if r[i].fits(c) {
@@ -77,8 +77,7 @@ func (r *Rule) fits(c *Client) bool {
 		})
 }
 
-// TrustsStrangers reports whether the rule lets clients of other machines in without any
-// proof.
+// TrustsRemoteClients reports whether the rule admits clients from other machines without authentication.
 func (r *Rule) TrustsStrangers() bool {
 	if r.Method != Trust || r.Verified {
 		return false
@@ -88,9 +87,9 @@ func (r *Rule) TrustsStrangers() bool {
 	})
 }
 
-// Words are the fields of the rule as they were written, each with the words between its commas.
+// Fields returns the rule's fields as they were written, each split at its commas.
 func (r *Rule) Words() [][]string {
-	fields, _ := split(r.Text) // it was read before
+	fields, _ := split(r.Text) // cannot fail: the text was already parsed
 	words := make([][]string, len(fields))
 	for i, field := range fields {
 		for _, n := range field {
@@ -100,7 +99,7 @@ func (r *Rule) Words() [][]string {
 	return words
 }
 
-// Parse reads rules. Empty lines, and what follows a '#', are passed over.
+// Parse parses one rule per line. It ignores empty lines and comments, which start with '#'.
 func Parse(lines []string) (Rules, error) {
 	rules := make(Rules, 0, len(lines))
 	for _, line := range lines {
@@ -122,7 +121,7 @@ func Parse(lines []string) (Rules, error) {
 
 func (r *Rule) parse(fields [][]name) (err error) {
 	if len(fields) < 5 {
-		return fmt.Errorf("a rule is: host|hostssl|hostnossl DATABASE USER ADDRESS METHOD [OPTION...]")
+		return fmt.Errorf("expected host|hostssl|hostnossl DATABASE USER ADDRESS METHOD [OPTION...]")
 	}
 	switch kind := fields[0][0]; {
 	case kind.is("host"):
@@ -139,7 +138,7 @@ func (r *Rule) parse(fields [][]name) (err error) {
 	switch m := fields[4][0]; {
 	case m.is("trust"), m.is("reject"), m.is("scram-sha-256"), m.is("cert"):
 		r.Method = Method(m.text)
-	case m.is("md5"): // PostgreSQL asks for SCRAM as well where a password is kept for that
+	case m.is("md5"): // PostgreSQL also uses SCRAM for md5 if the stored secret is SCRAM
 		r.Method = Password
 	default:
 		return fmt.Errorf("method %q is not trust, reject, scram-sha-256 or cert", m.text)
@@ -173,7 +172,7 @@ func parseAddresses(list []name) (out []netip.Prefix, err error) {
 		if err != nil {
 			a, bad := netip.ParseAddr(n.text)
 			if bad != nil {
-				return nil, fmt.Errorf("address %q is not all, localhost, an address, or a network as 10.0.0.0/8", n.text)
+				return nil, fmt.Errorf("address %q is not all, localhost, an IP address or a network such as 10.0.0.0/8", n.text)
 			}
 			p = netip.PrefixFrom(a, a.BitLen())
 		}
@@ -182,7 +181,7 @@ func parseAddresses(list []name) (out []netip.Prefix, err error) {
 	return out, nil
 }
 
-// split takes a line apart into fields, and these into the words between their commas.
+// split splits a line into whitespace-separated fields, and each field into comma-separated tokens.
 func split(line string) (fields [][]name, err error) {
 	var field []name
 	var word strings.Builder
@@ -201,7 +200,7 @@ func split(line string) (fields [][]name, err error) {
 		case inside && c != '\n':
 			word.WriteRune(c)
 		case inside:
-			return nil, fmt.Errorf("a quote is not closed")
+			return nil, fmt.Errorf("unterminated quoted string")
 		case c == ',':
 			endWord()
 		case c == '#', c == ' ', c == '\t', c == '\n', c == '\r':

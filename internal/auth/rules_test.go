@@ -75,7 +75,7 @@ func TestRulesThatTrustStrangers(t *testing.T) {
 
 func TestWrongRulesSayWhy(t *testing.T) {
 	for line, want := range map[string]string{
-		"local all all trust":         "a rule is:",
+		"local all all trust":         "expected host|hostssl|hostnossl",
 		"local all all all trust":     `"local" is not host`,
 		"host all all 10.0.0 trust":   `address "10.0.0"`,
 		"host all all all ldap":       `method "ldap"`,

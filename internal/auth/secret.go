@@ -15,26 +15,26 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// The SASL mechanisms of SCRAM (RFC 5802, RFC 7677). The second binds the password's proof
-// to the TLS connection, so that nobody in between can use it.
+// The SASL mechanisms for SCRAM (RFC 5802, RFC 7677). MechanismPlus adds channel binding, which ties the exchange
+// to the TLS connection so that a man in the middle cannot relay it.
 const (
 	Mechanism      = "SCRAM-SHA-256"
 	MechanismBound = "SCRAM-SHA-256-PLUS"
 )
 
 const (
-	iterations = 4096 // of the hash, as PostgreSQL makes them
+	iterations = 4096 // PostgreSQL's default iteration count
 	saltBytes  = 16
 )
 
-// NewSecret makes what is kept of a password, in the form in which PostgreSQL keeps it. A text
-// that has this form already is kept as it is.
+// NewSecret returns the SCRAM secret to store for a password, in PostgreSQL's format. If password is already in
+// that format, it is returned unchanged.
 func NewSecret(password string) (string, error) {
 	if _, err := parseSecret(password); err == nil {
 		return password, nil
 	}
 	client, err := scram.SHA256.NewClient("", password, "")
-	if err != nil { // what is no text of Unicode is taken by its bytes, as clients do
+	if err != nil { // SASLprep failed: use the raw bytes, as clients do
 		if client, err = scram.SHA256.NewClientUnprepped("", password, ""); err != nil {
 			return "", err
 		}
@@ -53,7 +53,7 @@ func NewSecret(password string) (string, error) {
 
 var errSecret = errors.New("not a SCRAM-SHA-256 secret")
 
-// parseSecret reads SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
+// parseSecret parses SCRAM-SHA-256$<iterations>:<salt>$<stored key>:<server key>.
 func parseSecret(s string) (kept scram.StoredCredentials, err error) {
 	parts := strings.FieldsFunc(s, func(r rune) bool { return r == '$' || r == ':' })
 	if len(parts) != 5 || parts[0] != Mechanism || strings.Count(s, "$") != 2 || strings.Count(s, ":") != 2 {
@@ -82,10 +82,13 @@ type Exchange struct {
 	doomed       bool
 }
 
-// NewExchange begins an exchange with a user. An empty secret is that of one who has no
-// password, or does not exist: the client cannot tell, and fails in the end; cluster is a value
-// that all nodes of a cluster have, and nobody else. certificate is the server's, for the
-// mechanism that is bound to it; nil: that is not offered.
+// NewExchange starts a SCRAM exchange for a user.
+//
+// secret is empty if the user does not exist or has no password. The exchange then runs normally and fails at the
+// end, so that the client cannot detect the difference. Its mock salt is derived from cluster, a secret value that
+// all nodes share.
+//
+// certificate is the server's certificate, for channel binding. If it is nil, channel binding is not offered.
 func NewExchange(user, secret string, cluster []byte, certificate *x509.Certificate) (*Exchange, error) {
 	kept, err := parseSecret(secret)
 	x := &Exchange{doomed: err != nil}
@@ -111,7 +114,7 @@ func NewExchange(user, secret string, cluster []byte, certificate *x509.Certific
 	return x, nil
 }
 
-// Step answers a message of the client.
+// Step processes a client message and returns the server's response.
 func (x *Exchange) Step(message string) (string, error) { return x.conversation.Step(message) }
 
 // Valid reports whether the client has proved that it knows the password.

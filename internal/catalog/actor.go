@@ -6,18 +6,17 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Actor is a role as it executes statements: with the privileges of the roles that it is a
-// member of, in one snapshot of the catalog. What an actor may do is decided here, and nowhere
-// else.
+// Actor is a role together with the privileges that it inherits from other roles, in one catalog snapshot. It makes
+// the privilege checks for the statements that the role executes.
 type Actor struct {
 	*Role
-	// Database is what its client calls the database.
+	// Database is the name under which the client connected to the database.
 	Database string
 	in       *Snapshot
-	has      map[object.RoleID]bool // whose privileges it has; nil: its own alone
+	has      map[object.RoleID]bool // roles whose privileges it inherits; nil if there are none
 }
 
-// Actor makes an actor of a role. A role that was dropped may do nothing any more.
+// Actor returns the Actor for a role. If the role was dropped, the Actor has no attributes or memberships.
 func (s *Snapshot) Actor(id object.RoleID) *Actor {
 	a := &Actor{Role: s.RoleByID(id), in: s}
 	if a.Role == nil {
@@ -30,10 +29,10 @@ func (s *Snapshot) Actor(id object.RoleID) *Actor {
 	return a
 }
 
-// Is reports whether it is this role in this snapshot.
+// Is reports whether a was created for the role id from the snapshot s.
 func (a *Actor) Is(id object.RoleID, s *Snapshot) bool { return a.ID == id && a.in == s }
 
-// inherit adds the roles that a role is a member of, unless it does not inherit from them.
+// inherit recursively adds the roles that r is a member of, unless r is NOINHERIT.
 func (a *Actor) inherit(r *Role) {
 	if r.NoInherit {
 		return
@@ -55,33 +54,36 @@ func (a *Actor) add(role object.RoleID) {
 	a.has[role] = true
 }
 
-// Has reports whether the actor has the privileges of a role.
+// HasPrivilegesOf reports whether the actor is the given role or inherits its privileges.
 func (a *Actor) Has(role object.RoleID) bool { return role == a.ID || a.has[role] }
 
-// Owns reports whether an entry is the actor's own, as all are a superuser's.
+// Owns reports whether the actor has the privileges of the object's owner. A superuser owns every object.
 func (a *Actor) Owns(e *Entry) bool { return a.Superuser || a.Has(e.Owner) }
 
-// Need is a condition of a statement: rights on an entry.
+// RequiredPrivilege describes the privileges on one catalog object that a statement requires.
 type Need struct {
 	OID    object.OID
 	Class  Class
 	Rights privilege.Set
-	// Any says that one of the rights is enough; of a role, that the actor need not inherit from it.
+	// Any means that one of Rights is sufficient. If the object is a role, it means that membership is sufficient,
+	// even without inheritance.
 	Any bool
-	// Columns are those of a table that the statement names: where the rights are not given on
-	// the table, they may be given on all of these, or on any column where there are none.
+	// Columns lists the table columns that the statement refers to. Rights that were not granted on the table may
+	// instead be granted on all of these columns. If Columns is empty, a grant on any one column is sufficient.
 	Columns []int
-	// Owner says that it has to be the actor's own; a role, that the actor has to be a member.
+	// Owner requires the actor to own the object. If the object is a role, the actor must be a member of it.
 	Owner bool
-	// View is one whose owner needs it, and not who executes; 0: none.
+	// View, if not 0, is the view whose owner must have the privileges, instead of the current role.
 	View object.OID
-	// Within is a schema whose owner does as well; 0: none.
+	// OwningSchema, if not 0, is a schema whose owner also satisfies the Owner requirement.
 	Within object.OID
-	// System, if set, names a system relation that only superusers may read, such as "table pg_authid". It has no entry.
+	// System, if set, names a system relation that only superusers may read, such as "table pg_authid". System
+	// relations have no Entry.
 	System string
 }
 
-// Refuse returns why the actor may not do what a statement needs; nil if it may (42501).
+// CheckPrivilege returns an insufficient privilege error (42501) if the actor does not meet the requirement n, and
+// nil otherwise.
 func (a *Actor) Refuse(n *Need) *pgerror.Error {
 	if n.View != 0 {
 		if owner := a.in.Entry(n.View, TableClass).Owner; owner != a.ID {
@@ -110,7 +112,7 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 	}
 	what, name := n.Class.String(), a.Database
 	if n.Class != DatabaseClass {
-		name = a.in.NameOf(e) // looks through the catalog
+		name = a.in.NameOf(e) // may scan the catalog, so it is only called on failure
 	} else if d := a.in.Definitions[e.OID]; d != nil {
 		name = d.Name
 	}
@@ -123,7 +125,7 @@ func (a *Actor) Refuse(n *Need) *pgerror.Error {
 	return pgerror.New(pgerror.InsufficientPrivilege, why, what, name)
 }
 
-// Rights are what the actor may do with all of an entry's object.
+// Rights returns the privileges that the actor has on the object as a whole, ignoring column privileges.
 func (a *Actor) Rights(e *Entry) privilege.Set {
 	if a.Superuser {
 		return e.Class.All()
@@ -131,8 +133,8 @@ func (a *Actor) Rights(e *Entry) privilege.Set {
 	return a.rights(e, e.ACL)
 }
 
-// rights are what the actor may do with all of an entry's object by a list of grants; a nil one
-// says what follows from the owner.
+// rights returns the privileges that the access control list l gives the actor on the object as a whole, plus those
+// from predefined roles. A nil list gives the owner all privileges.
 func (a *Actor) rights(e *Entry, l privilege.List) privilege.Set {
 	if l == nil && a.Has(e.Owner) {
 		return e.Class.All()

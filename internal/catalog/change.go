@@ -2,86 +2,89 @@ package catalog
 
 import "github.com/ssmr/ssmr/internal/object"
 
-// TableSpec asks the oracle for a new table.
+// TableSpec asks the oracle to create a table.
 type TableSpec struct {
-	// Table is the descriptor; its ID, Version and Fenced are given by the oracle.
+	// Table is the descriptor. The oracle sets its ID, Version and Fenced fields.
 	Table *Table `json:"table"`
-	// IfNotExists makes a table of that name that exists already a success.
+	// IfNotExists makes the request succeed if a table with the same name already exists.
 	IfNotExists bool `json:"if_not_exists"`
-	// Owner is whose it will be; 0 (logs of before): the bootstrap role's.
+	// Owner is the owner of the new table. It is 0 in log entries from older versions, which means the bootstrap
+	// role.
 	Owner object.RoleID `json:"owner,omitempty"`
-	// Comments are those that its parts begin with.
+	// Comments holds the initial comments on the table's columns, constraints and other parts.
 	Comments []Comment `json:"comments,omitempty"`
 }
 
-// TableRef names a table as of one version. The oracle refuses a change whose
-// version is not current any more (40001): the statement is planned anew.
+// TableRef identifies one version of a table's descriptor. If that version is no longer current, the oracle rejects
+// the change with a serialization failure (40001) and the statement is planned again.
 type TableRef struct {
 	ID      object.TableID       `json:"id"`
 	Version object.SchemaVersion `json:"version"`
 	Name    string               `json:"name"`
 }
 
-// Change asks the oracle to replace a table's descriptor.
+// TableChange asks the oracle to replace a table's descriptor.
 type Change struct {
-	// Base is the descriptor that the change was made from.
+	// Base identifies the descriptor that the new one was derived from.
 	Base TableRef `json:"base"`
-	// Table is the new descriptor; the oracle gives it its Version. Columns keep
-	// their places, and the primary key stays unless the table is Rekeyed.
+	// Table is the new descriptor. The oracle sets its Version. Existing columns keep their positions, and the
+	// primary key is unchanged unless Rekeyed is set.
 	Table *Table `json:"table"`
-	// Rekeyed says that the primary key changes, and that the new descriptor is that of an empty table, which
-	// takes the place of the old one. That can only be a part of a transaction, which inserts the rows.
+	// Rekeyed means that the primary key changes. The new descriptor then describes an empty table that replaces
+	// the old table. This is only allowed inside a transaction, which must reinsert the rows.
 	Rekeyed bool `json:"rekeyed,omitempty"`
-	// NotNull are indexes of columns that must hold no NULL in any object before
-	// the descriptor may become public (23502 otherwise).
+	// NotNull lists the columns, by index, that must contain no NULL before the descriptor is published. A NULL
+	// fails the change with 23502.
 	NotNull []int `json:"not_null"`
-	// Checks are indexes into Table.Checks of constraints that all objects must
-	// satisfy before the descriptor may become public (23514 otherwise).
+	// Checks lists the constraints, by index into Table.Checks, that all rows must satisfy before the descriptor is
+	// published. A violation fails the change with 23514.
 	Checks []int `json:"checks"`
-	// Empty are indexes of columns that were added NOT NULL without a default: the
-	// table must hold no object (23502 otherwise).
+	// Empty lists the columns, by index, that were added as NOT NULL without a default. If there are any, the table
+	// must be empty, or the change fails with 23502.
 	Empty []int `json:"empty"`
 }
 
-// Verifies reports whether objects that are there must be looked at before the descriptor may become public.
+// NeedsValidation reports whether the existing rows must be checked before the descriptor is published.
 func (c *Change) Verifies() bool { return len(c.NotNull)+len(c.Checks)+len(c.Empty) > 0 }
 
-// Drop asks the oracle to remove tables, schemas and definitions, all or none. What is in a schema has to go
-// with it, or it is 40001.
+// DropRequest asks the oracle to drop tables, schemas and definitions atomically. It must include the whole
+// contents of each dropped schema, or it fails with a serialization failure (40001).
 type Drop struct {
 	Tables  []TableRef  `json:"tables"`
 	Schemas []SchemaRef `json:"schemas,omitempty"`
-	// Definitions go with it. What needs them, or the tables, has to go too, or it is 40001.
+	// Definitions lists the definitions to drop. The request must also include every object that depends on a
+	// dropped definition or table, or it fails with 40001.
 	Definitions []DefinitionRef `json:"definitions,omitempty"`
-	// Entries are replaced with it, as by an EntryChange, and Roles as by a RoleChange.
+	// Entries and Roles are replaced in the same step, as by an EntryChange and a RoleChange.
 	Entries []Entry `json:"entries,omitempty"`
 	Roles   []Role  `json:"roles,omitempty"`
-	// Early says that the defaults and policies which need what goes are taken away by later steps of the same draft.
+	// DependentsRemovedLater means that later steps of the same catalog transaction remove the column defaults and
+	// row security policies that depend on the dropped objects.
 	Early bool `json:"early,omitempty"`
 }
 
-// None reports whether nothing is asked for.
+// IsEmpty reports whether the request drops and changes nothing.
 func (d *Drop) None() bool {
 	return len(d.Tables)+len(d.Schemas)+len(d.Definitions)+len(d.Entries)+len(d.Roles) == 0
 }
 
-// Truncate asks the oracle to empty tables, all or none: each is given a new id,
-// and the old id is dropped.
+// TruncateRequest asks the oracle to empty tables atomically. Each table gets a new ID, and the rows under its old
+// ID are dropped.
 type Truncate struct {
 	Tables          []TableRef `json:"tables"`
 	RestartIdentity bool       `json:"restart_identity"`
 }
 
-// SequenceRestart sets where a sequence stands: setval.
+// SequenceRestart sets the position of a sequence, for setval.
 type SequenceRestart struct {
 	Sequence object.OID `json:"sequence"`
 	State    object.OID `json:"state"` // see Sequence.State
 	To       Position   `json:"to"`
 }
 
-// EntryChange asks the oracle to replace entries, all or none. Each has the Version that it was
-// made from; another one than the oracle has is 40001. An entry that nobody has changed yet
-// (Snapshot.Entry) has version 0.
+// EntryChange asks the oracle to replace catalog entries atomically. Each entry carries the Version that it was
+// derived from, and the change fails with 40001 if that version is no longer current. An entry that has never been
+// changed has version 0 (see Snapshot.Entry).
 type EntryChange struct {
 	Set []Entry `json:"set"`
 }

@@ -6,12 +6,13 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Column privileges (Need.Columns, Entry.Columns) identify a column by PostgreSQL's attribute number minus one. For a
-// table's own columns that is the index in Table.Columns. System columns have negative indexes.
+// Column privileges (RequiredPrivilege.Columns, Entry.Columns) identify a column by PostgreSQL's attribute number
+// minus one. For user columns that is the index in Table.Columns. System columns have negative indexes.
 const (
-	// NoColumn is the index of no column.
+	// NoColumn is a column index that refers to no column.
 	NoColumn = -1
-	// WholeTable is a column on which nothing can be granted. A Need that lists it requires the privilege on the table.
+	// WholeTable is a pseudo-column on which nothing can be granted. A RequiredPrivilege that lists it therefore
+	// requires the privilege on the table itself.
 	WholeTable = -1 << 15
 )
 

@@ -2,20 +2,21 @@ package catalog
 
 import "slices"
 
-// Comment is what COMMENT ON says of an entry's object, or of a part of it. One of a part that is gone
-// stays, and nobody sees it.
+// Comment is the text that COMMENT ON attaches to a catalog object or to a part of it, such as a column. The
+// comment on a dropped part remains stored but is never shown.
 type Comment struct {
 	Part Part `json:"part,omitempty"`
-	// Column is 1 + an index into Table.Columns, for ColumnPart.
+	// Column is the index into Table.Columns plus one. It is only set for a ColumnComment.
 	Column int    `json:"column,omitempty"`
-	Name   string `json:"name,omitempty"` // of other parts
+	Name   string `json:"name,omitempty"` // name of the constraint, index, policy or trigger
 	Text   string `json:"text"`
 }
 
-// Part says what a Comment is about. On disk: append only.
+// CommentTarget is the kind of thing that a Comment is attached to. The values are stored on disk, so only append
+// new ones.
 type Part uint8
 
-// The parts.
+// The kinds of comment targets.
 const (
 	WholePart Part = iota
 	ColumnPart
@@ -25,8 +26,8 @@ const (
 	TriggerPart
 )
 
-// Comment sets the comment on a part, or removes it where the text is empty. The comments of the entry
-// that this one was copied from stay as they are.
+// SetComment sets a comment, or removes it if c.Text is empty. It does not modify the old Comments slice, which e
+// may share with the entry that it was copied from.
 func (e *Entry) Comment(c Comment) {
 	e.Comments = slices.DeleteFunc(slices.Clone(e.Comments), func(o Comment) bool {
 		return o.Part == c.Part && o.Column == c.Column && o.Name == c.Name

@@ -8,22 +8,23 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// There is one database from the beginning. Others are definitions, and have schemas of their own; tables
-// and all else belong to their schemas. Sessions see the catalog as their database has it.
+// A cluster starts with one database, called the initial database. Every other database is a Definition and has its
+// own schemas. Tables and other objects belong to a database through their schema. A session sees only the schemas
+// of its own database.
 
-// The databases that PostgreSQL begins with, and tools rely on.
+// The names of the databases that a new PostgreSQL cluster has. Client tools rely on them.
 const (
 	MaintenanceDatabase = "postgres"
 	TemplateDatabase    = "template1"
 	EmptyDatabase       = "template0"
 )
 
-// DatabaseNamed finds a database that somebody has made; nil if there is none.
+// DatabaseNamed returns the user-created database with the given name, or nil if there is none.
 func (s *Snapshot) DatabaseNamed(name string) *Definition {
 	return s.Definition(Name{Name: name, Space: DatabaseNames})
 }
 
-// Databases are those that somebody has made, by name.
+// Databases returns the user-created databases, sorted by name.
 func (s *Snapshot) Databases() (list []*Definition) {
 	for d := range maps.Values(s.Definitions) {
 		if d.Class == DatabaseClass {
@@ -34,11 +35,11 @@ func (s *Snapshot) Databases() (list []*Definition) {
 	return list
 }
 
-// DatabaseOID is the number of the database whose schemas these are.
+// DatabaseOID returns the OID of the database that the snapshot is restricted to.
 func (s *Snapshot) DatabaseOID() object.OID { return cmp.Or(s.Database, Database) }
 
-// DatabaseOf is the database that a schema is of, as Schema.Database has it. What is in no schema, or in one of the
-// system, is of this one.
+// DatabaseOf returns the database that a schema belongs to, in the form of Schema.Database. For a system schema or
+// a schema that does not exist, it returns the snapshot's own database.
 func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
 	if found := cmp.Or(s.whole, s).SchemaByID(schema); found != nil && s.SchemaByID(schema) == nil {
 		return found.Database
@@ -46,7 +47,8 @@ func (s *Snapshot) DatabaseOf(schema object.OID) object.OID {
 	return s.Database
 }
 
-// In is the catalog as a database has it: with its schemas, and the system's. 0 is the first one.
+// ForDatabase returns the catalog as one database sees it: with only that database's schemas and the system
+// schemas. Database 0 is the initial database.
 func (s *Snapshot) In(database object.OID) *Snapshot {
 	if s.whole != nil {
 		s = s.whole

@@ -5,13 +5,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A transaction that changes the catalog and objects ends in two places: in the oracle and in
-// partitions. One object decides for both: it is created in the same step as the transaction's
-// other writes, and says that the transaction is committed. Who finds a transaction whose node is
-// gone tries to create the same object, which says that it is not. It has a table of its own,
-// which is dropped when the oracle knows: then it can never be created again.
+// A transaction that changes both the catalog and rows must commit in the oracle and in the partitions. A single
+// decision row determines the outcome for both. The transaction inserts this row, marked as committed, atomically
+// with its other writes. To resolve a transaction whose node has failed, another node tries to insert the same row
+// marked as aborted. Each decision row has its own table. The table is dropped once the oracle knows the outcome,
+// so the row can never be inserted again.
 
-// DecisionTable describes the table that holds a transaction's decision. It is in no catalog.
+// DecisionTable returns the descriptor of the table that holds a transaction's commit decision. The table is not
+// listed in the catalog.
 func DecisionTable(id object.TableID) *Table {
 	return &Table{
 		ID: id, OID: object.OID(id), Schema: CatalogSchema, Version: 1, Name: "pg_xact",
@@ -20,11 +21,11 @@ func DecisionTable(id object.TableID) *Table {
 	}
 }
 
-// Decision is the one object of a DecisionTable.
+// Decision returns the object ID and the encoded row of the only row in a DecisionTable.
 func Decision(id object.TableID, committed bool) (object.ID, []byte) {
 	key, err := datum.AppendKey(nil, datum.NewInt(1), datum.Int4)
 	if err != nil {
-		panic(err) // an integer is a key
+		panic(err) // encoding an integer key cannot fail
 	}
 	return object.NewID(id, key), datum.AppendRow(nil, []datum.Datum{datum.NewInt(1), datum.NewBool(committed)})
 }

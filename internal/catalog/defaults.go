@@ -7,22 +7,23 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Defaults are the privileges on what a role makes from now on, as ALTER DEFAULT PRIVILEGES has
-// set them.
+// DefaultPrivileges holds the privileges that ALTER DEFAULT PRIVILEGES has set for one class of objects that a role
+// creates in the future.
 type Defaults struct {
 	Class Class `json:"class"`
 	Scope
-	// ACL is added, for a schema, to the list that holds in the whole database.
+	// ACL is the access control list for new objects. If the scope is a schema, ACL is added to the database-wide
+	// list.
 	ACL privilege.List `json:"acl"`
 }
 
-// Scope is where default privileges hold.
+// PrivilegeScope is the database or schema in which default privileges apply.
 type Scope struct {
-	Database object.OID `json:"database,omitempty"` // 0: the first one
-	Schema   object.OID `json:"schema,omitempty"`   // 0: all of the database
+	Database object.OID `json:"database,omitempty"` // 0 for the initial database
+	Schema   object.OID `json:"schema,omitempty"`   // 0 for the whole database
 }
 
-// Scope is that of what is in the schema, which may be nil.
+// Scope returns the scope of the objects in the schema. s may be nil.
 func (s *Schema) Scope() Scope {
 	if s == nil {
 		return Scope{}
@@ -30,12 +31,12 @@ func (s *Schema) Scope() Scope {
 	return Scope{Database: s.Database, Schema: s.ID}
 }
 
-// ownerList is the list of what nobody was given anything of.
+// ownerList returns the access control list that gives the owner all privileges and other roles none.
 func ownerList(owner object.RoleID, c Class) privilege.List {
 	return privilege.List{{Grantee: owner, Grantor: owner, Rights: c.All()}}
 }
 
-// DefaultsOf returns what ALTER DEFAULT PRIVILEGES begins with for a class and a scope.
+// DefaultsOf returns the role's current default privileges for an object class and scope.
 func (r *Role) DefaultsOf(c Class, in Scope) privilege.List {
 	for _, d := range r.Defaults {
 		if d.Class == c && d.Scope == in {
@@ -48,7 +49,8 @@ func (r *Role) DefaultsOf(c Class, in Scope) privilege.List {
 	return ownerList(r.ID, c)
 }
 
-// SetDefaults replaces the list of a class and a scope. One that says what holds anyway is left out.
+// SetDefaults replaces the role's default privileges for an object class and scope. A list that equals the built-in
+// default is not stored.
 func (r *Role) SetDefaults(c Class, in Scope, l privilege.List) {
 	r.Defaults = slices.DeleteFunc(slices.Clone(r.Defaults), func(d Defaults) bool { return d.Class == c && d.Scope == in })
 	if in.Schema != 0 && len(l) == 0 || in.Schema == 0 && slices.Equal(l, ownerList(r.ID, c)) {
@@ -57,7 +59,7 @@ func (r *Role) SetDefaults(c Class, in Scope, l privilege.List) {
 	r.Defaults = append(r.Defaults, Defaults{Class: c, Scope: in, ACL: l})
 }
 
-// DenyDefaults takes from another role what it would have on what the role will make in a database.
+// RevokeDefaults removes the given role from r's default privileges in a database.
 func (r *Role) DenyDefaults(role object.RoleID, database object.OID) {
 	for _, d := range r.Defaults {
 		if d.Database == database && d.ACL.Mentions(role) {
@@ -66,13 +68,14 @@ func (r *Role) DenyDefaults(role object.RoleID, database object.OID) {
 	}
 }
 
-// DefaultsMention reports whether the role has set default privileges that name a role. Its own
-// always do.
+// DefaultsMention reports whether r has default privileges that refer to the given role. All of r's default
+// privileges count as referring to r itself.
 func (r *Role) DefaultsMention(role object.RoleID) bool {
 	return slices.ContainsFunc(r.Defaults, func(d Defaults) bool { return r.ID == role || d.ACL.Mentions(role) })
 }
 
-// NewEntry is the entry of something that a role makes in a scope.
+// NewEntry returns the catalog entry for an object that r creates in the given scope, with r's default privileges
+// applied.
 func (r *Role) NewEntry(id object.OID, c Class, in Scope) *Entry {
 	e := &Entry{OID: id, Class: c, Owner: r.ID}
 	if c == DatabaseClass {

@@ -2,63 +2,65 @@ package catalog
 
 import "github.com/ssmr/ssmr/internal/object"
 
-// Definition describes something that holds no rows and that partitions need not know of: a sequence, a
-// type, an extension. Its owner and privileges are in its Entry. A definition that others can see is
-// never changed: a change makes a new one.
+// Definition describes a catalog object that holds no rows and that partitions do not need to know about: a
+// sequence, type, extension or database. Its owner and privileges are in its Entry. A published Definition is
+// immutable, so a change creates a new one.
 type Definition struct {
 	OID    object.OID `json:"oid"`
 	Class  Class      `json:"class"`
 	Schema object.OID `json:"schema"`
 	Name   string     `json:"name"`
-	// Version is the oracle's clock when the definition was made, or changed last.
+	// Version is the oracle's logical clock at the time the definition was created or last changed.
 	Version uint64 `json:"version"`
-	// What follows is of one class each.
+	// At most one of these fields is set, depending on the kind of object.
 	Sequence *Sequence `json:"sequence,omitempty"`
 	Enum     *Enum     `json:"enum,omitempty"`
 	Domain   *Domain   `json:"domain,omitempty"`
 }
 
-// ColumnRef is a column of a table, as 1 + its index in Table.Columns. The zero value is none.
+// ColumnRef identifies a table column by its index in Table.Columns plus one. The zero value refers to no column.
 type ColumnRef struct {
 	Table  object.OID `json:"table"`
 	Column int        `json:"column"`
 }
 
-// DefinitionChange asks the oracle to make and to replace definitions, all or none. One without an OID
-// is new. Any other replaces the one in the Version that it was made from; another one there is 40001,
-// as is a name that was taken, and a column that is gone and was to have a sequence.
+// DefinitionChange asks the oracle to create and replace definitions atomically. A definition without an OID is
+// created. Any other replaces the existing definition and carries the Version that it was derived from. The change
+// fails with 40001 if that version is no longer current, if a name has been taken, or if the column that should own
+// a sequence has been dropped.
 type DefinitionChange struct {
 	Set   []Definition  `json:"set"`
-	Owner object.RoleID `json:"owner"` // of new ones
+	Owner object.RoleID `json:"owner"` // owner of the new definitions
 }
 
-// DefinitionRef names a definition as of one version.
+// DefinitionRef identifies one version of a definition.
 type DefinitionRef struct {
 	OID     object.OID `json:"oid"`
 	Version uint64     `json:"version"`
 }
 
-// Ref names the definition as it is.
+// Ref returns a reference to this version of the definition.
 func (d *Definition) Ref() DefinitionRef { return DefinitionRef{d.OID, d.Version} }
 
-// FullName is what the definition is called: no two have the same, and no table has that of a
-// sequence.
+// FullName returns the definition's qualified name, which is unique among definitions. Sequences also share their
+// namespace with tables.
 func (d *Definition) FullName() Name {
 	return Name{Schema: d.Schema, Name: d.Name, Space: d.Class.Space()}
 }
 
-// Space tells apart names that may be the same in one schema. On disk: append only.
+// NameKind selects a namespace within a schema. Names of different kinds do not conflict. The values are stored on
+// disk, so only append new ones.
 type Space uint8
 
-// The spaces.
+// The kinds of names.
 const (
 	Relations Space = iota // tables and sequences
 	Types
-	ExtensionNames // a database has one of a name, in whichever schema
+	ExtensionNames // unique in the whole database, not just the schema
 	DatabaseNames
 )
 
-// Space is the space of names that a definition of the class is in.
+// Space returns the kind of name that definitions of this class have.
 func (c Class) Space() Space {
 	switch c {
 	case TypeClass:
@@ -71,7 +73,7 @@ func (c Class) Space() Space {
 	return Relations
 }
 
-// Definition finds a definition by its name; nil if there is none.
+// Definition returns the definition with the given name, or nil if there is none.
 func (s *Snapshot) Definition(n Name) *Definition {
 	if n.Space == Types && n.Name == citext {
 		if d := s.citext(); d != nil && d.Schema == n.Schema {

@@ -6,59 +6,61 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Located is what is known of where an object lives.
+// LocationInfo is the result of looking up an object in the directory, which maps objects to partitions.
 type Located struct {
-	// Location is zero where the directory has no entry: an object of a static
-	// table is at its home then, one of any other table does not exist.
+	// Location is zero if the directory has no entry for the object. With static placement the object is then in
+	// its home partition. Otherwise it does not exist.
 	object.Location
-	// Cached says that the answer came from the node's cache and may be old. An
-	// answer that is not cached was linearizable when it was given.
+	// Cached means that the result came from the node's cache and may be stale. An uncached result comes from a
+	// linearizable read.
 	Cached bool
-	// Arriving says that the object was last heard of on its way to the partition:
-	// the command must say so (command.Target.Arriving).
+	// Arriving means that the object was last known to be moving to the partition. Commands for the object must
+	// then set command.Target.Arriving.
 	Arriving bool
 }
 
-// Assignment asks that an id without a location be given one.
+// LocationAssignment asks the oracle to assign a partition to an object ID that has no location yet.
 type Assignment struct {
 	ID        object.ID
 	Partition object.PartitionID
 	Origin    Origin
-	// Was is the id that the object has had, in the same table; empty: it is new. It keeps that one's history, and where that is pinned
-	// its pin and its partition, whatever Partition says.
+	// PreviousID is the object's former ID in the same table, or empty for a new object. The object inherits the
+	// placement history of that ID. If that ID is pinned, the object also inherits the pin and the partition, and
+	// the Partition field is ignored.
 	Was object.ID
 }
 
-// PinMode says what a MoveRequest means to objects that are pinned: whom a user has
-// moved by hand, and no policy moves again.
+// PinMode specifies how a MoveRequest treats pinned objects. A pinned object is one that a user has moved manually.
+// Placement policies never move it.
 type PinMode uint8
 
-// The modes. They are on the wire: append only.
+// The pin modes. The values are sent between nodes, so only append new ones.
 const (
-	// KeepPins: pinned objects stay where they are.
+	// KeepPins does not move pinned objects.
 	KeepPins PinMode = iota
-	// Pin: objects move whether pinned or not, and are pinned from now on, also those
-	// that are there already.
+	// Pin moves the objects even if they are pinned, and pins them all, including those that are already at the
+	// destination.
 	Pin
-	// Unpin: objects move whether pinned or not, and are not pinned from now on.
+	// Unpin moves the objects even if they are pinned, and unpins them.
 	Unpin
 )
 
-// MoveRequest asks that objects be moved to a partition.
+// MoveRequest asks the oracle to move objects to a partition.
 type MoveRequest struct {
 	To  object.PartitionID
 	IDs []object.ID
 	Pin PinMode
-	// Origin is who wants it. What a policy asks for by itself (Replace, without a user)
-	// is bounded by the table's Budget.
+	// Origin identifies the user or placement policy that requested the move. Moves that a policy requests without
+	// a user are limited by the table's MoveBudget.
 	Origin Origin
-	// Reasons are those of single objects, in the order of IDs; nil: Origin.Reason for all.
+	// Reasons holds one reason per element of IDs. If it is nil, Origin.Reason applies to all objects.
 	Reasons []string
-	// Bytes is what the objects take, about, for the Budget; nil where that is not known.
+	// Bytes holds the approximate size of each object, which is charged to the MoveBudget. It is nil if the sizes
+	// are unknown.
 	Bytes []int64
 }
 
-// Part is a request for the objects at these indexes.
+// Subset returns a request for only the objects at the given indexes of IDs.
 func (m *MoveRequest) Part(indexes []int) MoveRequest {
 	some := MoveRequest{To: m.To, Pin: m.Pin, Origin: m.Origin}
 	for _, i := range indexes {
@@ -73,34 +75,37 @@ func (m *MoveRequest) Part(indexes []int) MoveRequest {
 	return some
 }
 
-// MoveResult is what became of one object of a MoveRequest.
+// MoveResult is the outcome of a MoveRequest for one object.
 type MoveResult uint8
 
-// The results of a move. They are on the wire: append only.
+// The results of a move. The values are sent between nodes, so only append new ones.
 const (
 	MoveUnknown MoveResult = iota
-	// Moved: the object lives in the partition now.
+	// Moved means that the object is now in the destination partition.
 	Moved
-	// AlreadyThere: it lived there before, as far as the directory knows.
+	// AlreadyThere means that the directory already listed the object in the destination partition.
 	AlreadyThere
-	// NotFound: there is no such object.
+	// NotFound means that the object does not exist.
 	NotFound
-	// Pinned: it stays, because a user has moved it by hand.
+	// Pinned means that the object was not moved because a user has pinned it.
 	Pinned
-	// Barred: the partition must not get it (PartitionLimits, Rules).
+	// Barred means that the PartitionLimits or PlacementRules forbid the destination.
 	Barred
-	// Deferred: the table's Budget has no room for it now.
+	// Deferred means that the move would exceed the table's MoveBudget at this time.
 	Deferred
-	// MoveCancelled: its group stays, because somebody wants it where it was.
+	// MoveCancelled means that the move of the object's placement group was cancelled by a request to keep the
+	// group at its source.
 	MoveCancelled
-	// Locked: it stays, because a transaction has locked it for a while, or, where a policy wants it, because it is on another
-	// way. It can be asked for again.
+	// Locked means that the object was not moved because a transaction has held a lock on it for some time. A
+	// placement policy also gets this result if the object is already moving to another partition. The request can
+	// be retried.
 	Locked
-	// MoveGoesOn: a large group is being copied, its own or one that it moves with. Only a policy is told so; others wait.
+	// MoveInProgress means that a large placement group is still being copied, either the object's own group or one
+	// that moves with it. Only requests from placement policies get this result. Other requests wait.
 	MoveGoesOn
 )
 
-// String names the result.
+// String returns the name of the result.
 func (r MoveResult) String() string {
 	switch r {
 	case Moved:
@@ -125,20 +130,20 @@ func (r MoveResult) String() string {
 	return "unknown"
 }
 
-// MoveState is how far a batch of moves has come.
+// MoveState is the progress of a batch of moves.
 type MoveState uint8
 
-// The states of a move. They are on disk: append only.
+// The states of a move. The values are stored on disk, so only append new ones.
 const (
-	MovePending    MoveState = iota // logged, not begun by the oracle's leader
+	MovePending    MoveState = iota // logged, but not yet started by the oracle's leader
 	MoveRunning                     // between departure and arrival
-	MoveDone                        // arrived
+	MoveDone                        // the objects have arrived at the destination
 	MoveFailed                      // none of its objects could be moved
-	MoveCopying                     // a large group lives at its source, and is copied
-	MoveDiscarding                  // it has moved, or stays: the rows that it does not need any more are removed at the source
+	MoveCopying                     // a large placement group is being copied; the source still serves it
+	MoveDiscarding                  // the copy has ended; rows that are no longer needed are being removed
 )
 
-// String names the state.
+// String returns the name of the state.
 func (s MoveState) String() string {
 	switch s {
 	case MovePending:
@@ -157,25 +162,25 @@ func (s MoveState) String() string {
 	return "unknown"
 }
 
-// Move describes one batch of objects of one source and one destination that
-// move together, for table ssmr.moves.
+// Move describes a batch of objects that move together from one partition to another. It is a row of the system
+// view ssmr.moves.
 type Move struct {
-	Version object.LocationVersion `json:"version"` // the version that the objects have when moved
+	Version object.LocationVersion `json:"version"` // location version of the objects after the move
 	Table   object.TableID         `json:"table"`
 	From    object.PartitionID     `json:"from"`
 	To      object.PartitionID     `json:"to"`
 	State   MoveState              `json:"state"`
-	Objects int                    `json:"objects"` // how many were to be moved
-	Moved   int                    `json:"moved"`   // how many have arrived
-	Missing int                    `json:"missing"` // how many were not there to be moved
+	Objects int                    `json:"objects"` // number of objects requested
+	Moved   int                    `json:"moved"`   // number of objects that have arrived
+	Missing int                    `json:"missing"` // number of objects not found at the source
 	Reason  string                 `json:"reason"`
-	// Started and Finished are by the clock of the oracle's leader at that time;
-	// Finished is zero while the move is under way.
+	// Started and Finished come from the clock of the node that led the oracle at the time. Finished is zero while
+	// the move is in progress.
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished"`
 }
 
-// CacheStats counts what a node's cache of locations did.
+// CacheStats holds the statistics of a node's location cache.
 type CacheStats struct {
 	Entries   int64
 	Bytes     int64
@@ -184,6 +189,6 @@ type CacheStats struct {
 	Misses    int64
 	Redirects int64
 	Evictions int64
-	Updates   int64         // heard from the oracle's stream
-	Lag       time.Duration // since the stream was last heard
+	Updates   int64         // updates received from the oracle's stream
+	Lag       time.Duration // time since the last message on that stream
 }

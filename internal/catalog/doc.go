@@ -1,11 +1,11 @@
-// Package catalog describes tables, schemas, roles, policies, partitions and the static
-// placement rule.
+// Package catalog defines the descriptors of tables, schemas, roles, placement policies and partitions, and the
+// hash function of static placement.
 //
-// Descriptors are made by the oracle, whose log gives them their versions, and
-// are handed to planners and partitions as immutable values. A partition
-// refuses a command that was planned against another version of the table.
+// The oracle creates descriptors and assigns their versions from its log. Planners and partitions receive them as
+// immutable values. A Snapshot is the whole catalog at one position in that log. A partition rejects a command that
+// was planned against a different version of the table's descriptor.
 //
-// What all of these have in common, an owner and privileges, is their Entry, which the
-// oracle keeps apart from the descriptions. A plan lists what it needs to be allowed
-// (plan.Plan.Needs), an Actor decides at each execution whether its role is.
+// The owner, privileges and comments of a catalog object are in its Entry, which the oracle stores separately from
+// the descriptor. A plan lists the privileges that it requires (plan.Plan.Needs). At each execution, an Actor
+// checks that the current role has them.
 package catalog

@@ -9,21 +9,23 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Domain is what the definition of a domain says. Values of a domain are of its base type wherever they are
-// computed and kept; its conditions are tested where a value becomes one of the domain.
+// Domain is the definition of a domain type. Values of a domain are computed and stored as values of its base type.
+// Its constraints are checked whenever a value is converted to the domain.
 type Domain struct {
 	Base datum.Type `json:"base"`
-	// Over is the domain that it was made of, whose conditions hold for it too; 0: it was made of Base.
+	// Parent is the domain that this domain was defined over, whose constraints also apply. It is 0 if the domain
+	// was defined directly over Base.
 	Over    object.OID `json:"over,omitempty"`
 	Default *Default   `json:"default,omitempty"`
-	// Checks are over a row of one column, VALUE. One without a name is NOT NULL.
+	// Checks are evaluated over a row with the single column VALUE. A check without a name is the NOT NULL
+	// constraint.
 	Checks []Check `json:"checks,omitempty"`
 }
 
-// NotNull reports whether values of the domain cannot be NULL.
+// NotNull reports whether the domain has a NOT NULL constraint.
 func (d *Domain) NotNull() bool { return len(d.Checks) > 0 && d.Checks[0].Name == "" }
 
-// Below is the type that the domain was made of.
+// UnderlyingType returns the type that the domain was defined over, which may be another domain.
 func (d *Domain) Below() datum.Type {
 	if d.Over != 0 {
 		return datum.Type{OID: uint32(d.Over), Mod: -1}
@@ -31,13 +33,14 @@ func (d *Domain) Below() datum.Type {
 	return d.Base
 }
 
-// MaxDomainDepth bounds the domains of a DomainChain.
+// MaxDomainDepth is the maximum length of a DomainChain.
 const MaxDomainDepth = 16
 
-// DomainChain is a domain with those that it was made of, the lowest one first.
+// DomainChain lists a domain and the domains that it is defined over, starting with the one closest to the base
+// type.
 type DomainChain []*Definition
 
-// ChainOf finds that of a domain; it is empty where there is no such one.
+// ChainOf returns the DomainChain of a domain. The result is empty if the domain does not exist.
 func ChainOf(id object.OID, definitions map[object.OID]*Definition) (chain DomainChain) {
 	for id != 0 && len(chain) < MaxDomainDepth {
 		d := definitions[id]
@@ -49,12 +52,12 @@ func ChainOf(id object.OID, definitions map[object.OID]*Definition) (chain Domai
 	return chain
 }
 
-// Has reports whether a domain is one of them.
+// Has reports whether the chain contains the given domain.
 func (c DomainChain) Has(id object.OID) bool {
 	return slices.ContainsFunc(c, func(d *Definition) bool { return d.OID == id })
 }
 
-// Checks are the conditions of all, in the order in which they are tested.
+// Checks returns the constraints of all domains in the chain, in evaluation order.
 func (c DomainChain) Checks() (all []Check) {
 	for _, d := range c {
 		for _, check := range d.Domain.Checks {
@@ -68,16 +71,17 @@ func (c DomainChain) Checks() (all []Check) {
 	return all
 }
 
-// ColumnDomain is the domain that a column was declared with. It has the domain's conditions, since
-// partitions do not know definitions: who changes them changes the tables, too.
+// ColumnDomain is the domain that a column was declared with. It holds a copy of the domain's constraints because
+// partitions have no access to definitions. A change to a domain's constraints must therefore also update the
+// tables that use the domain.
 type ColumnDomain struct {
 	OID    object.OID `json:"oid"`
 	Checks []Check    `json:"checks,omitempty"`
-	// Array says that the column has arrays of the domain: the conditions are for their elements.
+	// Array means that the column's type is an array of the domain. The constraints then apply to the elements.
 	Array bool `json:"array,omitempty"`
 }
 
-// Type is the one that the column was declared with.
+// Type returns the declared type of the column.
 func (d *ColumnDomain) Type() datum.Type {
 	t := datum.Type{OID: uint32(d.OID), Mod: -1}
 	if d.Array {
@@ -86,7 +90,7 @@ func (d *ColumnDomain) Type() datum.Type {
 	return t
 }
 
-// ColumnOf finds a column by the numbers that clients know it by; nil if there is none.
+// ColumnOf returns the column with the given table OID and attribute number, or nil if there is none.
 func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
 	if t := s.TableByOID(table); t != nil && attribute > 0 && attribute <= len(t.Columns) {
 		return &t.Columns[attribute-1]
@@ -94,7 +98,8 @@ func (s *Snapshot) ColumnOf(table object.OID, attribute int) *Column {
 	return nil
 }
 
-// DefaultOf is the default of a column, or else that of its domain; nil: NULL. Who changes the latter changes the table's version.
+// DefaultOf returns the default of a column, or else the default of its domain. A nil result means NULL. A change
+// to a domain's default also changes the version of the tables that use it.
 func (s *Snapshot) DefaultOf(c *Column) *Default {
 	if c.Default != nil || c.Domain == nil || c.Domain.Array {
 		return c.Default
@@ -105,12 +110,13 @@ func (s *Snapshot) DefaultOf(c *Column) *Default {
 	return nil
 }
 
-// SameConditions reports whether values satisfy both lists of conditions or none, with the same messages.
+// SameChecks reports whether two lists of constraints accept the same values and report the same errors.
 func SameConditions(a, b []Check) bool {
 	return slices.EqualFunc(a, b, func(a, b Check) bool { return a.Name == b.Name && bytes.Equal(a.Expr, b.Expr) })
 }
 
-// Value makes an expression refuse what is no value of the type.
+// WithChecks wraps x so that it fails for values that violate the domain's constraints. It returns x itself if
+// there are no constraints.
 func (d *ColumnDomain) Value(x expr.Expr) (expr.Expr, error) {
 	if len(d.Checks) == 0 {
 		return x, nil
@@ -118,7 +124,7 @@ func (d *ColumnDomain) Value(x expr.Expr) (expr.Expr, error) {
 	return d.Cast(x)
 }
 
-// Cast is Value that names the domain also where that has no conditions.
+// Cast is like WithChecks, but converts x to the domain type even if the domain has no constraints.
 func (d *ColumnDomain) Cast(x expr.Expr) (expr.Expr, error) {
 	checks := d.Checks
 	list := make([]expr.DomainCheck, len(checks))
@@ -135,7 +141,7 @@ func (d *ColumnDomain) Cast(x expr.Expr) (expr.Expr, error) {
 	return expr.NewDomain(x, d.Type().OID, list)
 }
 
-// CheckDomain is the error of a value that the column's domain refuses.
+// CheckDomain returns an error if v violates a constraint of the column's domain.
 func (c *Column) CheckDomain(env *expr.Env, v datum.Datum) error {
 	if c.Domain == nil {
 		return nil

@@ -5,47 +5,47 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Entry is what all that the catalog describes has in common, whatever it is: whose it is, and
-// who may do what with it. What it is beside that, its name and its schema too, is in the
-// description of its class (Table, Schema, Policy). The two change independently: GRANT and
-// ALTER .. OWNER leave the description alone, so that no partition has to know of them, and
-// nothing that is planned becomes old.
+// Entry holds the attributes that all catalog objects have in common: owner, privileges and comments. Everything
+// else, including the name and schema, is in the object's descriptor (Table, Schema, PlacementPolicy). The two
+// change independently. GRANT and ALTER ... OWNER do not touch the descriptor, so they involve no partition and
+// invalidate no plan.
 //
-// Roles are the cluster's, and have no entry.
+// Roles belong to the whole cluster and have no Entry.
 type Entry struct {
 	OID   object.OID `json:"oid"`
 	Class Class      `json:"class"`
-	// Version is the oracle's clock when the entry was made, or changed last.
+	// Version is the oracle's logical clock at the time the entry was created or last changed.
 	Version uint64        `json:"version"`
 	Owner   object.RoleID `json:"owner"`
-	// ACL says who may do what; nil, which an empty one is not: what the class has by default
-	// (Privileges).
+	// ACL is the access control list. A nil list, unlike an empty one, means the default privileges of the class
+	// (see Privileges).
 	ACL privilege.List `json:"acl,omitzero"`
-	// Columns are those of single columns of a table, by their indexes in Table.Columns.
+	// Columns holds the access control lists of a table's columns, keyed by index in Table.Columns.
 	Columns map[int]privilege.List `json:"columns,omitempty"`
-	// Comments are those on the object and its parts.
+	// Comments holds the comments on the object and on its parts.
 	Comments []Comment `json:"comments,omitempty"`
 }
 
-// Class says what an entry is, and so where it is described. On disk: append only.
+// ObjectClass is the kind of a catalog object. It determines which type of descriptor the object has. The values
+// are stored on disk, so only append new ones.
 type Class uint8
 
-// The classes.
+// The object classes.
 const (
 	TableClass Class = iota + 1
 	SchemaClass
 	PolicyClass
 	DatabaseClass
-	RoleClass // a role has no entry: see Need
+	RoleClass // only used in RequiredPrivilege; roles have no Entry
 	SequenceClass
 	TypeClass
 	ExtensionClass
 )
 
-// Database is the oid of the one database that there is, whatever name clients give it.
+// Database is the OID of the initial database, regardless of the name under which clients connect to it.
 const Database object.OID = 5
 
-// String names the class as messages do.
+// String returns the name of the class as used in error messages.
 func (c Class) String() string {
 	switch c {
 	case TableClass:
@@ -68,7 +68,7 @@ func (c Class) String() string {
 	return "unknown object"
 }
 
-// All are the privileges that there are on an object of the class.
+// AllPrivileges returns all privileges that can be granted on an object of the class.
 func (c Class) All() privilege.Set {
 	switch c {
 	case TableClass:
@@ -84,11 +84,11 @@ func (c Class) All() privilege.Set {
 	return 0
 }
 
-// OfColumns are the privileges that there are on single columns of a table.
+// ColumnPrivileges is the set of privileges that can be granted on individual columns.
 const OfColumns = privilege.Insert | privilege.Select | privilege.Update | privilege.References
 
-// Privileges are the entry's, with what follows from its owner where nobody was given or denied
-// anything.
+// Privileges returns the object's access control list. If no privilege was ever granted or revoked, it returns the
+// default list, which gives the owner all privileges.
 func (e *Entry) Privileges() privilege.List {
 	if e.ACL != nil || e.Class.All() == 0 {
 		return e.ACL
@@ -96,7 +96,7 @@ func (e *Entry) Privileges() privilege.List {
 	return ownerList(e.Owner, e.Class)
 }
 
-// Grants reports whether the entry's access control lists name a role.
+// MentionsRole reports whether any of the entry's access control lists refers to the role.
 func (e *Entry) Grants(role object.RoleID) bool {
 	if e.ACL.Mentions(role) {
 		return true
@@ -109,8 +109,8 @@ func (e *Entry) Grants(role object.RoleID) bool {
 	return false
 }
 
-// Give makes the entry another role's. What the owner had, and has given, its successor has, and
-// has given.
+// ChangeOwner transfers the object to another role. The new owner replaces the old one in all access control lists,
+// both as grantee and as grantor.
 func (e *Entry) Give(to object.RoleID) {
 	e.ACL = e.ACL.Replace(e.Owner, to)
 	columns := make(map[int]privilege.List, len(e.Columns))
@@ -120,7 +120,7 @@ func (e *Entry) Give(to object.RoleID) {
 	e.Columns, e.Owner = columns, to
 }
 
-// Deny takes from a role all privileges that it has, and those that it has given.
+// RevokeAll removes all privileges on the object that were granted to or by the role.
 func (e *Entry) Deny(role object.RoleID) {
 	e.ACL = e.ACL.Without(role)
 	columns := make(map[int]privilege.List, len(e.Columns))
@@ -130,8 +130,8 @@ func (e *Entry) Deny(role object.RoleID) {
 	e.Columns = columns
 }
 
-// systemEntry is the entry of what PostgreSQL has from the beginning, or of what was made before
-// the catalog had owners: the bootstrap role's.
+// systemEntry returns the implicit entry of a built-in object, or of an object created before the catalog recorded
+// owners. The bootstrap role owns these objects, except for schema public.
 func systemEntry(id object.OID, c Class) *Entry {
 	e := &Entry{OID: id, Class: c, Owner: BootstrapRole}
 	all := privilege.Item{Grantee: BootstrapRole, Grantor: BootstrapRole, Rights: c.All()}
@@ -148,7 +148,7 @@ func systemEntry(id object.OID, c Class) *Entry {
 	return e
 }
 
-// Entry returns the entry of an object of a class. It is never nil.
+// Entry returns the catalog entry of an object, or its implicit entry if none is stored. It never returns nil.
 func (s *Snapshot) Entry(id object.OID, c Class) *Entry {
 	if e := s.Entries[id]; e != nil {
 		return e
@@ -156,7 +156,8 @@ func (s *Snapshot) Entry(id object.OID, c Class) *Entry {
 	return systemEntry(id, c)
 }
 
-// SchemaOf is the schema that an entry is about, or that this is in; 0 for what is in none.
+// SchemaOf returns the schema that contains the entry's object, or 0 if the object is not in a schema. For a schema
+// it returns the schema itself.
 func (s *Snapshot) SchemaOf(e *Entry) object.OID {
 	if e.Class == SchemaClass {
 		return e.OID
@@ -170,7 +171,7 @@ func (s *Snapshot) SchemaOf(e *Entry) object.OID {
 	return 0
 }
 
-// NameOf is the name of what an entry is about, without its schema; empty if it is gone.
+// NameOf returns the unqualified name of the entry's object, or "" if the object was dropped.
 func (s *Snapshot) NameOf(e *Entry) string {
 	if d := s.Definitions[e.OID]; d != nil {
 		return d.Name

@@ -11,21 +11,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Enum is what the definition of an enum says: its values, in their order.
+// Enum is the definition of an enum type. Values is in sort order.
 type Enum struct {
 	Values []EnumValue `json:"values"`
 }
 
-// EnumValue is a value of an enum. Places leave room for values between them.
+// EnumValue is one value of an enum. Sort keys have gaps between them so that values can be inserted later.
 type EnumValue struct {
 	Place int64  `json:"place"`
 	Label string `json:"label"`
 }
 
-// placeGap is the distance of the places of neighbours where there is a choice.
+// sortKeyGap is the default distance between the sort keys of adjacent enum values.
 const placeGap = 1 << 32
 
-// NewEnum makes an enum of labels in their order.
+// NewEnum returns an enum with the given labels, in that order.
 func NewEnum(labels []string) *Enum {
 	e := &Enum{Values: make([]EnumValue, len(labels))}
 	for i, label := range labels {
@@ -34,7 +34,8 @@ func NewEnum(labels []string) *Enum {
 	return e
 }
 
-// Insert adds a value before the one at an index, or at the end; false where there is no room.
+// Insert adds a value before index at, which may equal the number of values. It returns false if no sort key is
+// free at that position.
 func (e *Enum) Insert(at int, label string) bool {
 	place := int64(placeGap)
 	switch {
@@ -53,12 +54,12 @@ func (e *Enum) Insert(at int, label string) bool {
 	return true
 }
 
-// Find is the index of the value that has a label; -1 if there is none.
+// Find returns the index of the value with the given label, or -1 if there is none.
 func (e *Enum) Find(label string) int {
 	return slices.IndexFunc(e.Values, func(v EnumValue) bool { return v.Label == label })
 }
 
-// label is that of the value at a place; empty if there is none.
+// label returns the label of the value with the given sort key, or "" if there is none.
 func (e *Enum) label(place int64) string {
 	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.Place, place) }); found {
 		return e.Values[at].Label
@@ -66,7 +67,8 @@ func (e *Enum) label(place int64) string {
 	return ""
 }
 
-// Relabel gives a value of the enum, or an array of them, the labels that they have now. It reports whether that is another one.
+// Relabel returns v, which is an enum value or an array of them, with the enum's current labels. It also reports
+// whether any label changed.
 func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	switch v.Kind() {
 	case datum.KindEnum:
@@ -86,7 +88,7 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	return v, false
 }
 
-// Relabelled reports whether a value of an enum has another label than it has in an older catalog.
+// Relabelled reports whether any enum value has been renamed since the snapshot old.
 func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	for id, d := range s.Definitions {
 		was := old.Definitions[id]
@@ -98,7 +100,7 @@ func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	return false
 }
 
-// Number makes the number of a new definition of the class from one that nothing else has.
+// OIDFor derives the OID of a new definition of this class from the unused number n.
 func (c Class) Number(n object.OID) object.OID {
 	if c == TypeClass {
 		return object.OID(datum.EnumOID(uint32(n)))
@@ -106,8 +108,8 @@ func (c Class) Number(n object.OID) object.OID {
 	return n
 }
 
-// Type is the definition of a type that a user has made, or an extension, also for arrays of it; nil if the database
-// has none.
+// Type returns the definition of a user-defined or extension type. For an array type it returns that of the element
+// type. It returns nil if the database has no such type.
 func (s *Snapshot) Type(t datum.Type) *Definition {
 	if t.IsCIText() {
 		return s.citext()
@@ -118,8 +120,8 @@ func (s *Snapshot) Type(t datum.Type) *Definition {
 	return nil
 }
 
-// TypeNumber is the number of the definition of a type that a user has made, also for arrays of it; 0 for
-// others.
+// UserTypeOID returns the OID of the definition of a user-defined type, or of the element type of an array of one.
+// It returns 0 for other types.
 func TypeNumber(t datum.Type) object.OID {
 	if !t.OfUser() || t.IsCIText() {
 		return 0
@@ -130,7 +132,7 @@ func TypeNumber(t datum.Type) object.OID {
 	return object.OID(t.OID)
 }
 
-// EnumValues are the name of an enum and its values, in their order (datum.Names).
+// EnumValues returns the name of an enum type and its values in sort order. It implements datum.Names.
 func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) {
 	d := s.Type(t)
 	if d == nil || d.Enum == nil {
@@ -143,8 +145,8 @@ func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) 
 	return d.Name, values
 }
 
-// NameTypes gives the types that users have made their names in an error: by themselves they are known by
-// their numbers.
+// ResolveTypeNames returns err with the OIDs of user-defined types replaced by their names. A datum.Type knows only
+// its OID, so errors are first formatted with that.
 func (s *Snapshot) NameTypes(err error) error {
 	e := pgerror.As(err)
 	if e == nil || !strings.Contains(e.Message+e.Detail+e.Hint, typeNumber) {
@@ -163,7 +165,7 @@ func (s *Snapshot) NameTypes(err error) error {
 	return &named
 }
 
-// typeNumber is what datum.Type.String writes before the number of such a type.
+// typeOIDPrefix is the text that datum.Type.String writes before the OID of a user-defined type.
 const typeNumber = "oid "
 
 func (s *Snapshot) nameTypes(text string) string {

@@ -5,11 +5,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Extension is one of the extensions of PostgreSQL whose functions ssmr has.
+// Extension describes a PostgreSQL extension whose functions are built into ssmr.
 type Extension struct{ Name, Version, About string }
 
-// Extensions are those that CREATE EXTENSION accepts. Their functions are there in any case: it only says
-// that somebody wants them.
+// Extensions returns the extensions that CREATE EXTENSION accepts. Their functions are always available. CREATE
+// EXTENSION only records that the extension is installed.
 func Extensions() []Extension {
 	return []Extension{
 		{"plpgsql", "1.0", "PL/pgSQL procedural language"},
@@ -23,13 +23,14 @@ func Extensions() []Extension {
 	}
 }
 
-// StatementsExtension is the extension that has views, whose names begin with its own.
+// StatementsExtension is the name of the only extension that provides views. The view names start with the
+// extension's name.
 const StatementsExtension = "pg_stat_statements"
 
-// citext is the extension that has a type, and the name of that.
+// citext is the name of both the citext extension and the type that it provides.
 const citext = "citext"
 
-// citext is the type of the extension; nil where nobody has created that.
+// citext returns the definition of the citext type, or nil if the extension is not installed.
 func (s *Snapshot) citext() *Definition {
 	x := s.Extension(citext)
 	if x == nil {
@@ -38,10 +39,10 @@ func (s *Snapshot) citext() *Definition {
 	return &Definition{OID: object.OID(datum.CIText.OID), Class: TypeClass, Schema: x.Schema, Name: citext, Version: x.Version}
 }
 
-// procedural is the extension that every database of PostgreSQL has from the beginning.
+// plpgsqlExtension is preinstalled in every database, as in PostgreSQL.
 var procedural = Definition{OID: 13559, Class: ExtensionClass, Schema: CatalogSchema, Name: "plpgsql"}
 
-// Extension finds an extension that somebody has created in the database; nil if nobody has.
+// Extension returns the named extension, or nil if it is not installed in the database.
 func (s *Snapshot) Extension(name string) *Definition {
 	if name == procedural.Name {
 		return &procedural

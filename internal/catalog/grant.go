@@ -10,26 +10,26 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Grant is what GRANT or REVOKE says of an object of the catalog.
+// Grant describes a GRANT or REVOKE statement for one catalog object.
 type Grant struct {
 	Revoke bool
-	// Name is the object's, for messages.
+	// Name is the object's name, for use in messages.
 	Name string
-	// Roles are given something, or lose it; privilege.Public is every role.
+	// Roles lists the grantees. privilege.Public stands for every role.
 	Roles []object.RoleID
-	// Rights are those on the whole of it. All says that they are all that there are, so that
-	// nobody is warned of those that the actor cannot give.
+	// Rights holds the privileges on the object as a whole. All is set for ALL PRIVILEGES, which suppresses the
+	// warning if the actor can grant only some of them.
 	Rights privilege.Set
 	All    bool
-	// Columns are those on single columns of a table, by Table.PrivilegeColumn.
+	// Columns holds the privileges on individual columns, keyed by Table.PrivilegeColumn.
 	Columns map[int]privilege.Set
 	Table   *Table
-	// Option is WITH GRANT OPTION, or GRANT OPTION FOR.
+	// Option is set for WITH GRANT OPTION and for REVOKE GRANT OPTION FOR.
 	Option  bool
 	Cascade bool
 }
 
-// granting is an actor that carries out a Grant.
+// grantExecutor holds the state of an Actor while it executes a Grant.
 type granting struct {
 	*Actor
 	*Grant
@@ -38,8 +38,8 @@ type granting struct {
 	warnings []*pgerror.Error
 }
 
-// Grant returns what an entry becomes by a GRANT or REVOKE of the actor's, and the warnings that
-// it gets, as PostgreSQL has both.
+// Grant executes a GRANT or REVOKE as the actor. It returns the updated copy of e and the warnings for the client.
+// Both match PostgreSQL's behavior.
 func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Error) {
 	w := &granting{Actor: a, Grant: g, entry: *e, change: privilege.Change{Owner: e.Owner, Has: a.in.HasPrivileges(), Cascade: g.Cascade}}
 	whole := e.Privileges()
@@ -51,7 +51,7 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 		w.entry.ACL = next
 	}
 	columns := maps.Clone(g.Columns)
-	if g.Revoke && g.Rights&OfColumns != 0 { // what is revoked on a table is so on its columns
+	if g.Revoke && g.Rights&OfColumns != 0 { // revoking on a table also revokes on its columns
 		for c := range e.Columns {
 			if columns == nil {
 				columns = make(map[int]privilege.Set)
@@ -77,8 +77,8 @@ func (a *Actor) Grant(e *Entry, g *Grant) (Entry, []*pgerror.Error, *pgerror.Err
 	return w.entry, w.warnings, nil
 }
 
-// list changes one access control list; column is NoColumn where it is that of the whole. valid are the
-// grants that hold there, of the whole too.
+// applyToACL applies the statement to the access control list l of a column, or of the whole object if column is
+// NoColumn. valid holds all grants that are in effect there, including those on the whole object.
 func (w *granting) list(l, valid privilege.List, rights privilege.Set, column int) (privilege.List, *pgerror.Error) {
 	as, may := w.grantor(valid, rights)
 	held := w.rights(&w.entry, valid)
@@ -107,8 +107,9 @@ func (w *granting) list(l, valid privilege.List, rights privilege.Set, column in
 	return l, nil
 }
 
-// grantor returns the role as which the actor gives or takes rights, and those of them that it can:
-// the owner, where the actor is that or a superuser, or else the one of its roles that may give most.
+// grantor returns the role on whose behalf the actor grants or revokes, and the subset of rights that this role can
+// grant. For the owner or a superuser, that role is the owner. Otherwise it is whichever of the actor's roles can
+// grant the most of rights.
 func (w *granting) grantor(valid privilege.List, rights privilege.Set) (as object.RoleID, may privilege.Set) {
 	if w.Superuser || w.ID == w.entry.Owner {
 		return w.entry.Owner, rights
@@ -126,8 +127,8 @@ func (w *granting) grantor(valid privilege.List, rights privilege.Set) (as objec
 	return as, may
 }
 
-// Gives reports whether the actor may give a right on an entry's object to others, or on one of the
-// columns of it.
+// CanGrant reports whether the actor can grant right to others, either on the object or on one of the given
+// columns.
 func (a *Actor) Gives(e *Entry, right privilege.Set, columns []int) bool {
 	w := granting{Actor: a, entry: *e}
 	l := e.Privileges()
@@ -138,7 +139,7 @@ func (a *Actor) Gives(e *Entry, right privilege.Set, columns []int) bool {
 	return may != 0
 }
 
-// warn says what was asked for and could not be done.
+// warn records a warning if some of the requested privileges could not be granted or revoked.
 func (w *granting) warn(rights, may privilege.Set, column int) {
 	all := column == NoColumn && w.All || column != NoColumn && rights == OfColumns
 	if may == rights || may != 0 && all {
@@ -158,7 +159,7 @@ func (w *granting) warn(rights, may privilege.Set, column int) {
 	w.warnings = append(w.warnings, pgerror.New(code, "%s privileges %s for %s", some, done, what))
 }
 
-// HasPrivileges returns a function that says whether one role has the privileges of another.
+// HasPrivileges returns a function that reports whether one role has the privileges of another.
 func (s *Snapshot) HasPrivileges() func(role, of object.RoleID) bool {
 	actors := make(map[object.RoleID]*Actor)
 	return func(role, of object.RoleID) bool {

@@ -9,29 +9,30 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Group says which rows of a table live together: those with equal values in the first columns
-// of the primary key. Tables that share a group's name share its groups. A group has one entry
-// in the directory, one location version, and moves as a whole.
+// PlacementGroup specifies which rows of a table are stored together. Rows with equal values in the leading primary
+// key columns form one placement group. Tables with the same group name share their placement groups. Each
+// placement group has one directory entry and one location version, and moves as a unit.
 type Group struct {
-	// ID stands in the place of a table in the ids of groups (Table.DirectoryID). It is drawn
-	// with the oids, so no table has it. 0: rows have locations of their own.
+	// ID takes the place of the table ID in the object IDs of placement groups (see Table.DirectoryID). It is
+	// allocated from the OID counter, so it never equals a table's ID. It is 0 if each row is placed individually.
 	ID      object.TableID `json:"id,omitempty"`
 	Name    string         `json:"name,omitempty"`
-	Columns int            `json:"columns,omitempty"` // of the primary key, from the first
+	Columns int            `json:"columns,omitempty"` // number of leading primary key columns
 }
 
-// The options of a table that put its rows into groups. They are not its policy's.
+// The table options that define placement groups. They are not passed to the table's placement policy.
 const (
-	GroupOption     = "placement.group"      // columns, separated by commas
-	GroupNameOption = "placement.group_name" // tables with the same one share groups
+	GroupOption     = "placement.group"      // comma-separated column names
+	GroupNameOption = "placement.group_name" // tables with the same name share placement groups
 )
 
-// Grouped reports whether the rows of the table live in groups.
+// Grouped reports whether the table's rows are stored in placement groups.
 func (t *Table) Grouped() bool { return t.Placement.Group.ID != 0 }
 
-// DirectoryID is the id by which the directory knows where an object of the table lives: its
-// own, or that of its group. The group's has Group.ID, and the first columns of the key. It takes
-// every id that begins with these, also one of a group.
+// DirectoryID returns the ID under which the directory records the location of a row. That is the ID of the row's
+// placement group if the table has groups, and otherwise the row's own ID. A group's ID consists of
+// PlacementGroup.ID and the leading key columns. The argument may be any ID whose key starts with those columns,
+// including a group's ID.
 func (t *Table) DirectoryID(id object.ID) object.ID {
 	if !t.Grouped() {
 		return id
@@ -43,7 +44,8 @@ func (t *Table) DirectoryID(id object.ID) object.ID {
 	return object.NewID(t.Placement.Group.ID, []byte(start.Key()))
 }
 
-// GroupStart is the beginning of an id that all rows of its group have in this table; empty where it has not all the group's columns.
+// GroupPrefix returns the prefix of id that all rows of its placement group share in this table. It returns "" if
+// id does not contain all of the group's columns.
 func (t *Table) GroupStart(id object.ID) object.ID {
 	var room [8]int
 	ends := t.keyEnds(room[:0], []byte(id.Key()), t.Placement.Group.Columns)
@@ -53,8 +55,8 @@ func (t *Table) GroupStart(id object.ID) object.ID {
 	return id[:len(id)-len(id.Key())+ends[len(ends)-1]]
 }
 
-// PlacementOptions are the options of the table's placement as they were given: the policy's own, and the
-// group.
+// PlacementOptions returns the table's placement options as the user specified them: the options of the placement
+// policy and those that define placement groups.
 func (t *Table) PlacementOptions() map[string]string {
 	g := &t.Placement.Group
 	if g.Columns == 0 {
@@ -69,9 +71,10 @@ func (t *Table) PlacementOptions() map[string]string {
 	return options
 }
 
-// GroupsOf returns, by Group.ID, a descriptor for the ids of groups: that of the first table
-// that has them, with the group's id. It is fenced while one of the tables is, and has a holder if all
-// that are fenced have one. Its rules are those of all the tables together. nil: there are no groups.
+// GroupsOf returns a synthetic descriptor for each PlacementGroup.ID, or nil if no table has placement groups. The
+// descriptor is a copy of that of the member table with the lowest ID, with the group's ID substituted. It is
+// fenced if any member table is fenced, and it has a Holder if every fenced member has one. Its Rules combine those
+// of all member tables.
 func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	var groups map[object.TableID]*Table
 	var grouped []*Table
@@ -100,7 +103,7 @@ func GroupsOf(tables map[object.TableID]*Table) map[object.TableID]*Table {
 	return groups
 }
 
-// GroupedEntriesOf returns the EntryTablesInGroups of all tables, by their ids; nil: there are none.
+// GroupedEntriesOf returns the EntryTablesInGroups of all tables, keyed by ID, or nil if there are none.
 func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]*Table) {
 	for _, t := range tables {
 		for _, e := range t.EntryTablesInGroups() {
@@ -113,7 +116,8 @@ func GroupedEntriesOf(tables map[object.TableID]*Table) (all map[object.TableID]
 	return all
 }
 
-// add has rules demand what others do, too. A label of which they require different values no partition has.
+// merge tightens r so that it also enforces other. If the two require different values for a label, the result
+// requires a value that no partition has.
 func (r *Rules) add(other *Rules) {
 	if !maps.Equal(r.Require, other.Require) {
 		both := make(map[string]string)
@@ -126,12 +130,13 @@ func (r *Rules) add(other *Rules) {
 		}
 		r.Require = both
 	}
-	lower := func(a, b int64) int64 { return cmp.Or(min(a, b), a, b) } // 0 is no bound
+	lower := func(a, b int64) int64 { return cmp.Or(min(a, b), a, b) } // 0 means unlimited
 	a, b := r.Budget, other.Budget
 	r.Budget = Budget{Moves: lower(a.Moves, b.Moves), Bytes: lower(a.Bytes, b.Bytes), Cooldown: max(a.Cooldown, b.Cooldown)}
 }
 
-// Allows is Rules.Allows for a table, which a transaction may have changed, and for those that share its groups.
+// Allows is like PlacementRules.Allows, but checks the rules of t and of all tables that share its placement
+// groups. t may contain uncommitted changes that are not in s.
 func (s *Snapshot) Allows(t *Table, p *Partition) (why string, ok bool) {
 	why, ok = t.Rules.Allows(p.ID, &p.PartitionLimits)
 	if g := s.Groups[t.Placement.Group.ID]; ok && g != nil {
@@ -140,7 +145,7 @@ func (s *Snapshot) Allows(t *Table, p *Partition) (why string, ok bool) {
 	return why, ok
 }
 
-// Members lists the tables of a group, ascending by id.
+// GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID.
 func Members(tables map[object.TableID]*Table, group object.TableID) []*Table {
 	var members []*Table
 	for _, t := range tables {
@@ -152,8 +157,9 @@ func Members(tables map[object.TableID]*Table, group object.TableID) []*Table {
 	return members
 }
 
-// GroupNamed lists the tables that have the placement groups which a name means in a schema, ascending by id. The table
-// except is ignored. If concurrent transactions have given the name to different groups, those of the oldest table count.
+// TablesByGroupName returns the tables that share the placement groups with the given name in a schema, sorted by
+// ID. It ignores the table except. If concurrent transactions have given the same name to different groups, it uses
+// the groups of the oldest table.
 func GroupNamed(tables map[object.TableID]*Table, schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
 	for _, t := range tables {
@@ -167,8 +173,8 @@ func GroupNamed(tables map[object.TableID]*Table, schema object.OID, name string
 	return slices.DeleteFunc(Members(tables, oldest.Placement.Group.ID), func(t *Table) bool { return t.ID == except })
 }
 
-// Placed returns the descriptor that says how ids of a table, or of a group, are placed; nil
-// where there is neither.
+// PlacementDescriptor returns the descriptor that governs the placement of objects with the given table ID or
+// PlacementGroup.ID. It returns nil if the ID is unknown.
 func (s *Snapshot) Placed(id object.TableID) *Table {
 	if t := s.Tables[id]; t != nil {
 		return t
@@ -176,7 +182,7 @@ func (s *Snapshot) Placed(id object.TableID) *Table {
 	return cmp.Or(s.Groups[id], s.GroupedEntries[id])
 }
 
-// DirectoryID is that of Table, for ids of any table.
+// DirectoryID is like Table.DirectoryID, for an object of any table.
 func (s *Snapshot) DirectoryID(id object.ID) object.ID {
 	if s.Groups == nil {
 		return id

@@ -8,69 +8,76 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Index is an index of a table beside its primary key, or what keeps a UNIQUE constraint. It is its
-// table's owner's.
+// Index describes a secondary index, including one that enforces a UNIQUE constraint. It belongs to the owner of
+// its table.
 //
-// A global one has an entry for each row that it is about, unless a key of the row is NULL and these are distinct. Entries
-// are objects of a table of their own (EntryTable), which no statement can name. They name rows by
-// their primary keys, so that they stay as they are when rows move; but see InGroup. All others are local: package index has their entries.
+// A global index has one entry per indexed row, except for rows with a NULL key if NULLs are distinct. The entries
+// are rows of a hidden table (see Table.EntryTable). They refer to rows by primary key, so they are not affected
+// when rows move, unless InGroup is set.
+//
+// All other indexes are local: their entries are stored in the same partition as the rows. Package index computes
+// these entries.
 type Index struct {
 	OID    object.OID `json:"oid"`
 	Name   string     `json:"name"`
-	Method string     `json:"method"` // as it was asked for: "btree", "gin"
+	Method string     `json:"method"` // access method as declared, such as "btree" or "gin"
 	Keys   []IndexKey `json:"keys"`
-	// Include are columns that the index was asked to hold beside its keys.
+	// Include lists the non-key columns of the INCLUDE clause.
 	Include []int `json:"include,omitempty"`
-	// Where is the condition of a partial index.
+	// Where is the predicate of a partial index.
 	Where *Condition `json:"where,omitempty"`
-	// Reads are the columns that keys and condition read, ascending.
+	// Reads lists the columns that the keys and the predicate refer to, in ascending order.
 	Reads []int `json:"reads"`
-	// Unique says that no two rows may have the same keys, Constraint that a UNIQUE constraint of the
-	// index's name says so.
+	// Unique means that no two rows may have equal keys. Constraint means that the index backs a UNIQUE constraint
+	// with the same name.
 	Unique     bool `json:"unique,omitempty"`
 	Constraint bool `json:"constraint,omitempty"`
-	// Deferrable and Deferred are those of the constraint; see ForeignKey.
+	// Deferrable and Deferred apply to the constraint and mean the same as in ForeignKey.
 	Deferrable bool `json:"deferrable,omitempty"`
 	Deferred   bool `json:"deferred,omitempty"`
-	// NullsNotDistinct says that a NULL equals another one.
+	// NullsNotDistinct means that NULL keys are considered equal.
 	NullsNotDistinct bool `json:"nullsNotDistinct,omitempty"`
-	// Scope is what was asked for; see Global.
+	// Scope is the scope as declared. Use Global to get the effective scope.
 	Scope IndexScope `json:"scope,omitempty"`
-	// Primary says that the constraint is the table's primary key, and not what objects are named by: the table
-	// was given it later, or its groups are by other columns.
+	// Primary means that the index enforces the table's declared primary key, while rows are stored under a
+	// different key. This happens if the primary key was added later, or if the placement groups use other columns.
 	Primary bool `json:"primary,omitempty"`
-	// Entries is where the entries of a global index are; 0 for others, and where it has none yet.
+	// Entries is the ID of the hidden table that holds the entries of a global index. It is 0 for a local index,
+	// and before that table is created.
 	Entries object.TableID `json:"entries,omitempty"`
-	// InGroup says that the keys include the columns of the table's groups, and that each entry lives in the group of its row.
+	// InGroup means that the keys include the table's placement group columns, and that each index entry is stored
+	// in the placement group of its row.
 	InGroup bool `json:"inGroup,omitempty"`
-	// Ordered says that a global index has local entries, too, by which ranges and orders are found.
+	// Ordered means that a global index also has local entries, which serve range scans and ordered scans.
 	Ordered bool `json:"ordered,omitempty"`
-	// Costly says that a local index has no entries, since they would take too long to compute; see index.MaxNodes.
+	// TooCostly means that a local index has no entries because they would be too expensive to compute. See
+	// index.MaxNodes.
 	Costly bool `json:"costly,omitempty"`
-	// Building says that rows which were there before the index may lack their entries.
+	// Building means that rows that existed before the index may not have index entries yet.
 	Building bool `json:"building,omitempty"`
 }
 
-// IndexScope says how the entries of an index are kept.
+// IndexScope specifies where the entries of an index are stored.
 type IndexScope string
 
-// GlobalScope is that of an index whose entries are found where their values say. Unique ones need not say so.
+// GlobalScope is the scope of an index whose entries are placed by their key values. Unique indexes are global even
+// without it.
 const GlobalScope IndexScope = "global"
 
-// Global reports whether the entries are found where their values say, and not where the rows are.
+// Global reports whether the index entries are placed by their key values instead of being stored with their rows.
 func (x *Index) Global() bool { return x.Unique || x.Scope == GlobalScope }
 
-// IndexKey is a column of an index: a column of the table, or an expression over its row.
+// IndexKey is one key of an index: a table column or an expression over the row.
 type IndexKey struct {
-	Column     int        `json:"column"` // -1: Value
+	Column     int        `json:"column"` // -1 if the key is the expression in Value
 	Value      *Condition `json:"value,omitempty"`
 	Type       datum.Type `json:"type"`
-	Operators  string     `json:"operators,omitempty"` // an operator class that was named
+	Operators  string     `json:"operators,omitempty"` // operator class, if one was specified
 	Descending bool       `json:"descending,omitempty"`
 	NullsFirst bool       `json:"nullsFirst,omitempty"`
 }
 
-// Columns are those that the index has as its keys; nil where a key is an expression.
+// Columns returns the key columns of the index, or nil if any key is an expression.
 func (x *Index) Columns() []int {
 	list := make([]int, len(x.Keys))
 	for i := range x.Keys {
@@ -82,7 +89,7 @@ func (x *Index) Columns() []int {
 	return list
 }
 
-// Expressions are the keys that are no columns, and the condition.
+// Expressions returns the expression keys of the index, followed by its predicate.
 func (x *Index) Expressions() (list []*Condition) {
 	for i := range x.Keys {
 		if v := x.Keys[i].Value; v != nil {
@@ -95,7 +102,8 @@ func (x *Index) Expressions() (list []*Condition) {
 	return list
 }
 
-// GroupEntries has the entries of those unique indexes live in the table's groups that can, and have none yet.
+// ColocateIndexEntries sets InGroup on every unique index that contains the placement group columns and has no
+// entry table yet.
 func (t *Table) GroupEntries() {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Entries == 0 {
@@ -104,13 +112,15 @@ func (t *Table) GroupEntries() {
 	}
 }
 
-// FixesGroup reports whether the table has groups, and an index has all their columns among its keys.
+// HasGroupColumns reports whether the table has placement groups and the keys of x include all of the group
+// columns.
 func (t *Table) FixesGroup(x *Index) bool {
 	keys := t.groupKeys(x)
 	return len(keys) > 0 && !slices.Contains(keys, -1)
 }
 
-// groupKeys are the positions of the group's columns among the keys of an index; -1 where it lacks one.
+// groupKeys returns the position of each placement group column among the keys of x, or -1 for a column that is not
+// a key.
 func (t *Table) groupKeys(x *Index) (keys []int) {
 	for _, column := range t.PrimaryKey[:t.Placement.Group.Columns] {
 		keys = append(keys, slices.IndexFunc(x.Keys, func(k IndexKey) bool { return k.Column == column }))
@@ -118,7 +128,8 @@ func (t *Table) groupKeys(x *Index) (keys []int) {
 	return keys
 }
 
-// EntryKeys are the positions of an index's keys, in the order in which its entries have them: those of the group come first.
+// EntryKeys returns the positions of the keys of x, in the order in which index entries store them. If x.InGroup is
+// set, the placement group columns come first.
 func (t *Table) EntryKeys(x *Index) []int {
 	keys := make([]int, 0, len(x.Keys))
 	if x.InGroup {
@@ -132,9 +143,10 @@ func (t *Table) EntryKeys(x *Index) []int {
 	return keys
 }
 
-// EntryTable describes the table of an index's entries. Their columns are the index's keys (EntryKeys), and then the primary key of the
-// row. The keys are their primary key where they are unique; else all columns are, and those with the same keys live
-// together. It follows from the index, and what partitions use of it never changes.
+// EntryTable returns the descriptor of the hidden table that holds the entries of the global index x. Its columns
+// are the index keys, in EntryKeys order, followed by the primary key of the indexed row. For a unique index, the
+// index keys form the primary key. Otherwise all columns do, and entries with equal index keys are placed in the
+// same partition. The descriptor is derived from x, and the fields that partitions use never change.
 func (t *Table) EntryTable(x *Index) *Table {
 	e := &Table{
 		ID: x.Entries, OID: object.OID(x.Entries), Schema: t.Schema, Version: 1, IndexEntries: true,
@@ -174,8 +186,8 @@ func (s *Snapshot) RowTable(id object.TableID) *Table {
 	return nil
 }
 
-// EntryTables are those of all indexes that have entries, but for those which another descriptor of the
-// table has too; nil: none is left out.
+// EntryTables returns the entry tables of the table's global indexes. It omits those that the descriptor but also
+// has. If but is nil, it omits none.
 func (t *Table) EntryTables(but *Table) (list []*Table) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -187,7 +199,8 @@ func (t *Table) EntryTables(but *Table) (list []*Table) {
 	return list
 }
 
-// EntryTablesInGroups are those of the indexes whose entries live in the table's groups.
+// EntryTablesInGroups returns the entry tables of the indexes whose entries are stored in the table's placement
+// groups.
 func (t *Table) EntryTablesInGroups() (list []*Table) {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.InGroup && x.Entries != 0 {
@@ -197,7 +210,8 @@ func (t *Table) EntryTablesInGroups() (list []*Table) {
 	return list
 }
 
-// IndexNamed finds an index, and its table; nil: there is none. That of a primary key is no Index.
+// IndexNamed returns the named index and its table, or two nils if there is none. For the implicit index of a
+// primary key it returns the table and a nil Index.
 func (s *Snapshot) IndexNamed(n Name) (*Table, *Index) {
 	for _, t := range s.Tables {
 		if t.Schema != n.Schema || !t.HasIndex(n.Name) {
@@ -213,57 +227,59 @@ func (s *Snapshot) IndexNamed(n Name) (*Table, *Index) {
 	return nil, nil
 }
 
-// HasIndex reports whether the table has an index of the name, that of its primary key among them.
+// HasIndex reports whether the table has an index with the given name, including the implicit index of its primary
+// key.
 func (t *Table) HasIndex(name string) bool {
 	return t.KeyName == name && !t.HiddenKey() || slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Name == name })
 }
 
-// ForeignKey is a FOREIGN KEY constraint: rows whose Columns are not NULL need a row of the table Parent
-// that has the same values in ParentColumns. It ends with that table.
+// ForeignKey is a FOREIGN KEY constraint. Each row whose Columns are not NULL must match a row of the Parent table
+// in ParentColumns. The constraint is dropped together with the parent table.
 type ForeignKey struct {
 	OID      object.OID        `json:"oid"`
 	Name     string            `json:"name"`
 	Columns  []int             `json:"columns"`
-	Parent   object.OID        `json:"parent"` // 0: the table itself, which is being made
-	To       []int             `json:"to"`     // columns of Parent
+	Parent   object.OID        `json:"parent"` // 0 for a self-reference during CREATE TABLE
+	To       []int             `json:"to"`     // referenced columns of Parent
 	OnDelete ReferentialAction `json:"onDelete,omitempty"`
 	OnUpdate ReferentialAction `json:"onUpdate,omitempty"`
-	// Sets are those of Columns that OnDelete sets; nil: all.
+	// SetColumns is the subset of Columns that ON DELETE SET NULL or SET DEFAULT changes. If it is nil, all are
+	// changed.
 	Sets []int `json:"sets,omitempty"`
-	// MatchFull says that either all Columns are NULL or none.
+	// MatchFull requires that either all or none of Columns are NULL.
 	MatchFull bool `json:"matchFull,omitempty"`
-	// Deferrable says that SET CONSTRAINTS can have it checked at COMMIT, Deferred that it is so from
-	// the start.
+	// Deferrable means that SET CONSTRAINTS can defer the check until COMMIT. Deferred means INITIALLY DEFERRED.
 	Deferrable bool `json:"deferrable,omitempty"`
 	Deferred   bool `json:"deferred,omitempty"`
-	// Building says that it is being looked whether the rows which were there before it have their parents.
+	// Building means that the rows that existed before the constraint are still being validated.
 	Building bool `json:"building,omitempty"`
-	// NotValid says that nobody looks (NOT VALID), until VALIDATE CONSTRAINT does.
+	// NotValid means that existing rows are not checked until VALIDATE CONSTRAINT is run.
 	NotValid bool `json:"notValid,omitempty"`
 }
 
-// Valid reports whether all rows are known to have their parents.
+// Valid reports whether all rows are known to satisfy the constraint.
 func (k *ForeignKey) Valid() bool { return !k.Building && !k.NotValid }
 
-// ReferentialAction is what becomes of rows whose parent is deleted, or gets another key. On disk:
-// append only.
+// ReferentialAction specifies what happens to referencing rows when the referenced row is deleted or its key is
+// updated. The values are stored on disk, so only append new ones.
 type ReferentialAction uint8
 
-// The actions.
+// The referential actions.
 const (
 	NoAction ReferentialAction = iota // the statement fails
-	Restrict                          // so it does
+	Restrict                          // the statement also fails
 	Cascade
 	SetNull
 	SetDefault
 )
 
-// String is the action as SQL has it.
+// String returns the action in SQL syntax.
 func (a ReferentialAction) String() string {
 	return [...]string{"NO ACTION", "RESTRICT", "CASCADE", "SET NULL", "SET DEFAULT"}[a]
 }
 
-// Unfinished are the unique indexes and foreign keys that are being built.
+// BuildsInProgress returns the OIDs of the table's indexes and foreign keys that are still being built or
+// validated.
 func (t *Table) Unfinished() (list []object.OID) {
 	for i := range t.Indexes {
 		if t.Indexes[i].Building {
@@ -278,13 +294,14 @@ func (t *Table) Unfinished() (list []object.OID) {
 	return list
 }
 
-// Referrer is a foreign key of another table, or of the same.
+// ReferencingKey is a foreign key together with the table that it is defined on, which may be the referenced table
+// itself.
 type Referrer struct {
 	Table *Table
 	Key   *ForeignKey
 }
 
-// Referrers are the foreign keys that refer to a table.
+// ReferencingKeys returns the foreign keys that reference t.
 func (s *Snapshot) Referrers(t *Table) (list []Referrer) {
 	for _, id := range t.Referrers {
 		child := s.TableByOID(id)
@@ -300,13 +317,14 @@ func (s *Snapshot) Referrers(t *Table) (list []Referrer) {
 	return list
 }
 
-// HiddenKey reports whether users do not know of the key that objects are named by: the table was made without a
-// primary key, or with one that does not begin with the columns of its group.
+// HiddenKey reports whether rows are stored under a key other than a declared primary key. This is the case if the
+// table was created without a primary key, or with one that does not start with the placement group columns.
 func (t *Table) HiddenKey() bool {
 	return len(t.PrimaryKey) > 0 && (t.Columns[t.PrimaryKey[len(t.PrimaryKey)-1]].Hidden || t.AddedKey() != nil)
 }
 
-// AddedKey is the index that keeps the primary key where objects are named by another one; nil: there is none.
+// PrimaryKeyIndex returns the index that enforces the declared primary key if rows are stored under a different
+// key. Otherwise it returns nil.
 func (t *Table) AddedKey() *Index {
 	for i := range t.Indexes {
 		if t.Indexes[i].Primary {
@@ -316,8 +334,8 @@ func (t *Table) AddedKey() *Index {
 	return nil
 }
 
-// DeclaredKey returns the columns of the primary key that users know of; nil if there is none, or if it is
-// still being built.
+// DeclaredKey returns the columns of the user-visible primary key. It returns nil if there is none or if its index
+// is still being built.
 func (t *Table) DeclaredKey() []int {
 	if !t.HiddenKey() {
 		return t.PrimaryKey
@@ -328,7 +346,8 @@ func (t *Table) DeclaredKey() []int {
 	return nil
 }
 
-// NamedKey is the primary key, or else what objects are named by, as errors show it.
+// KeyForErrors returns the constraint name and columns that errors show as the table's key. That is the declared
+// primary key if there is one, and otherwise the storage key.
 func (t *Table) NamedKey() (constraint string, columns []int) {
 	if x := t.AddedKey(); x != nil {
 		return x.Name, x.Columns()
@@ -336,9 +355,9 @@ func (t *Table) NamedKey() (constraint string, columns []int) {
 	return t.KeyName, t.PrimaryKey
 }
 
-// UniqueKey finds what says that no two rows have the same values in some columns, whatever their order:
-// a unique index, or nil for the primary key. One that is being built, is partial, or may be broken until COMMIT does
-// not count.
+// UniqueKey reports whether the given columns, in any order, are guaranteed to be unique. x is the unique index
+// that guarantees it, or nil if the primary key does. Partial and deferrable indexes, and those that are still
+// being built, are ignored.
 func (t *Table) UniqueKey(columns []int) (x *Index, ok bool) {
 	if sameColumns(t.PrimaryKey, columns) {
 		return nil, true
@@ -347,7 +366,7 @@ func (t *Table) UniqueKey(columns []int) (x *Index, ok bool) {
 	return x, x != nil
 }
 
-// UniqueIndex is UniqueKey of the indexes alone; nil: there is none.
+// UniqueIndex is like UniqueKey, but ignores the primary key. It returns nil if no index qualifies.
 func (t *Table) UniqueIndex(columns []int) *Index {
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Unique && !x.Building && !x.Deferrable && x.Where == nil && sameColumns(x.Columns(), columns) {
@@ -361,8 +380,8 @@ func sameColumns(key, columns []int) bool {
 	return len(key) == len(columns) && !slices.ContainsFunc(key, func(c int) bool { return !slices.Contains(columns, c) })
 }
 
-// DeferrableKey is a deferrable constraint that says that no two rows have the same values in some columns, where nothing
-// else does; nil: there is none.
+// DeferrableKey returns a deferrable unique constraint on the given columns. It returns nil if there is none, or if
+// UniqueKey already finds a key for them.
 func (t *Table) DeferrableKey(columns []int) *Index {
 	if _, ok := t.UniqueKey(columns); ok {
 		return nil

@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Slot returns the slot of the static placement that an object of the table
-// hashes to. For a table that is not static it is merely a hash of the id.
+// Slot returns the hash slot of an object of the table. With static placement the slot determines the object's home
+// partition. For other tables it is just a hash of the ID.
 //
-// It is part of what is on disk: the function never changes.
+// Stored data depends on this function, so its results must never change.
 func (t *Table) Slot(id object.ID) object.Slot {
 	if len(t.Placement.Columns) == 0 {
 		return HashSlot(string(id))
@@ -20,14 +20,13 @@ func (t *Table) Slot(id object.ID) object.Slot {
 	return t.slotOfColumns(id)
 }
 
-// HashSlot returns the slot of a hashed text.
+// HashSlot returns the slot that s hashes to.
 func HashSlot(s string) object.Slot {
 	return object.Slot(xxhash.Sum64String(s) % object.Slots)
 }
 
-// slotOfColumns hashes the placement's columns of the key, as they are encoded in
-// it. The table is not part of what is hashed, so that equal values of two tables
-// live together.
+// slotOfColumns hashes the encoded placement columns of the key. It does not hash the table ID, so rows of
+// different tables with equal values are placed in the same partition.
 func (t *Table) slotOfColumns(id object.ID) object.Slot {
 	last := slices.Max(t.Placement.Columns)
 	if last >= len(t.PrimaryKey) || slices.Min(t.Placement.Columns) < 0 {
@@ -48,8 +47,8 @@ func (t *Table) slotOfColumns(id object.ID) object.Slot {
 	return HashSlot(string(hashed))
 }
 
-// keyEnds appends where the first n columns of an encoded key begin, and where the last of them
-// ends; nil where the key does not have so many.
+// keyEnds appends to ends the start offsets of the first n columns of an encoded key, followed by the end offset of
+// the last one. It returns nil if the key has fewer columns.
 func (t *Table) keyEnds(ends []int, key []byte, n int) []int {
 	ends = append(ends, 0)
 	for i, rest := 0, key; i < n; i++ {
@@ -72,8 +71,8 @@ func (t *Table) KeyTypes() []datum.Type {
 	return types
 }
 
-// Home returns the partition that the static rule gives an object of the table,
-// and since when; zero while the cluster is not initialised.
+// Home returns the partition that static placement assigns to an object, with the version of that assignment. It
+// returns the zero Location until the cluster is initialized.
 func (s *Snapshot) Home(t *Table, id object.ID) object.Location {
 	slot := int(t.Slot(id))
 	if slot >= len(s.Slots) {
@@ -82,7 +81,7 @@ func (s *Snapshot) Home(t *Table, id object.ID) object.Location {
 	return s.Slots[slot]
 }
 
-// Partition returns the description of a partition; nil if there is none.
+// Partition returns the descriptor of a partition, or nil if there is none.
 func (s *Snapshot) Partition(id object.PartitionID) *Partition {
 	for i := range s.Partitions {
 		if s.Partitions[i].ID == id {

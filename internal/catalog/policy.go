@@ -10,85 +10,84 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Policy describes a placement policy that is a program of its own. Every node runs
-// its own copy of it.
+// PlacementPolicy describes a placement policy that is implemented by a plugin. Every node runs its own copy of the
+// plugin.
 type Policy struct {
 	Name string `json:"name"`
-	// OID is 0 where the policy was made before policies had one.
+	// OID is 0 for a policy created by an older version that did not assign OIDs to policies.
 	OID object.OID `json:"oid,omitempty"`
-	// Version is the oracle's clock when the policy was made, or changed last.
+	// Version is the oracle's logical clock at the time the policy was created or last changed.
 	Version uint64 `json:"version"`
-	// Program is the name of a file in each node's folder of plugins.
+	// Plugin is the file name of the executable in each node's plugin directory.
 	Program string `json:"program"`
-	// SHA256 is the checksum that the file has to have, in lower-case hexadecimal;
-	// empty: any.
+	// SHA256 is the required checksum of the executable, in lower-case hexadecimal. If it is empty, any file is
+	// accepted.
 	SHA256 string `json:"sha256,omitempty"`
-	// PlainText lets the program do without mutual TLS.
+	// PlainText allows the plugin to connect without mutual TLS.
 	PlainText bool `json:"plainText,omitempty"`
-	// Options are the policy's own.
+	// Options holds settings that are specific to the policy.
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// PolicyChange asks the oracle to make, replace or remove a policy.
+// PlacementPolicyChange asks the oracle to create, replace or drop a placement policy.
 type PolicyChange struct {
-	// Base is the version that the change was made from; 0: the policy must not exist.
-	// Another one than the oracle has is 40001, or 42710 where it must not exist.
+	// Base is the version that the change was derived from. The change fails with 40001 if that version is no
+	// longer current. If Base is 0, the policy must not exist, or the change fails with 42710.
 	Base uint64 `json:"base"`
-	// Policy is the new description; the oracle gives it its Version.
+	// Policy is the new descriptor. The oracle sets its Version.
 	Policy Policy `json:"policy"`
-	// Drop removes it: refused (2BP01) while a table is placed by it.
+	// Drop removes the policy. This fails with 2BP01 while a table uses the policy.
 	Drop bool `json:"drop"`
-	// Owner is whose a new one will be; 0 (logs of before): the bootstrap role's.
+	// Owner is the owner of a new policy. It is 0 in log entries from older versions, which means the bootstrap
+	// role.
 	Owner object.RoleID `json:"owner,omitempty"`
 }
 
-// PartitionLimits are what an operator demands of a partition.
+// PartitionLimits holds the placement restrictions and labels that an operator has set on a partition.
 type PartitionLimits struct {
-	// Labels are free pairs, for tables' requirements and for policies.
+	// Labels holds arbitrary name-value pairs for use by PlacementRules.Require and by placement policies.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Capacity bounds the bytes of its objects; 0: no bound. It is checked against what
-	// the partition last reported.
+	// Capacity is the maximum total size of the partition's objects in bytes, or 0 for no limit. It is compared
+	// with the size that the partition last reported.
 	Capacity int64 `json:"capacity,omitempty"`
-	// Closed says that it accepts no objects that are new, or move.
+	// Closed means that the partition accepts neither new nor moved objects.
 	Closed bool `json:"closed,omitempty"`
 }
 
 // PartitionChange asks the oracle to replace a partition's limits.
 type PartitionChange struct {
 	Partition object.PartitionID `json:"partition"`
-	// Base are the limits that the change was made from; nil: whatever they are. Others
-	// than the oracle has are 40001.
+	// Base holds the limits that the change was derived from. The change fails with 40001 if they are no longer
+	// current. If Base is nil, the change is unconditional.
 	Base   *PartitionLimits `json:"base"`
 	Limits PartitionLimits  `json:"limits"`
 }
 
-// Equal reports whether two limits demand the same.
+// Equal reports whether l and other specify the same limits.
 func (l *PartitionLimits) Equal(other *PartitionLimits) bool {
 	return maps.Equal(l.Labels, other.Labels) && l.Capacity == other.Capacity && l.Closed == other.Closed
 }
 
-// Rules are what holds for the placement of a table's objects, whatever its policy
-// says.
+// PlacementRules constrains the placement of a table's objects, regardless of its placement policy.
 type Rules struct {
-	// Require lists labels that a partition must have to get objects of the table.
+	// Require lists the labels that a partition must have to receive objects of the table.
 	Require map[string]string `json:"require,omitempty"`
-	// Fallback is the policy that places objects when the table's own does not: built in
-	// and static. Empty: hash.
+	// Fallback is the policy that places objects if the table's own policy fails to. It must be a built-in static
+	// policy. The default is hash.
 	Fallback string `json:"fallback,omitempty"`
-	// Budget bounds the moves that policies ask for.
+	// Budget limits the moves that placement policies request.
 	Budget Budget `json:"budget,omitzero"`
 }
 
-// Budget bounds the moves of a table's objects that policies ask for. Zero values mean
-// no bound.
+// MoveBudget limits how quickly placement policies can move a table's objects. A zero field means no limit.
 type Budget struct {
-	Moves    int64         `json:"moves,omitempty"`    // a second
-	Bytes    int64         `json:"bytes,omitempty"`    // a second
-	Cooldown time.Duration `json:"cooldown,omitempty"` // of one object, between two moves
+	Moves    int64         `json:"moves,omitempty"`    // moves per second
+	Bytes    int64         `json:"bytes,omitempty"`    // bytes per second
+	Cooldown time.Duration `json:"cooldown,omitempty"` // minimum time between two moves of one object
 }
 
-// Allows reports whether a partition with these limits may get objects of a table
-// with these rules, and if not, why.
+// Allows reports whether the rules permit placing objects in partition p, whose limits are l. If not, it also
+// returns the reason.
 func (r *Rules) Allows(p object.PartitionID, l *PartitionLimits) (why string, ok bool) {
 	if l.Closed {
 		return fmt.Sprintf("partition %d accepts no objects", p), false
@@ -106,7 +105,7 @@ func (r *Rules) Allows(p object.PartitionID, l *PartitionLimits) (why string, ok
 	return "", true
 }
 
-// ParseLabels reads "region=eu, disk=ssd".
+// ParseLabels parses a list of labels such as "region=eu, disk=ssd".
 func ParseLabels(s string) (map[string]string, error) {
 	labels := make(map[string]string)
 	for pair := range strings.SplitSeq(s, ",") {
@@ -133,18 +132,18 @@ func FormatLabels(labels map[string]string) string {
 	return strings.Join(pairs, ", ")
 }
 
-// Origin is who chose a place, and why.
+// PlacementOrigin records which user or placement policy chose an object's partition, and why.
 type Origin struct {
-	User    string // empty: nobody asked; the policy moved it by itself
-	Policy  string // empty: a user by hand
-	Version string // of the policy
+	User    string // empty if the policy moved the object on its own
+	Policy  string // empty for a manual move
+	Version string // version of the policy
 	Reason  string
 }
 
-// Placed is one event in an object's history of places.
+// PlacementEvent is one event in an object's placement history.
 type Placed struct {
 	At   time.Time          // by the clock of the oracle's leader
-	From object.PartitionID // 0: it was new
+	From object.PartitionID // 0 if the object was newly created
 	To   object.PartitionID
 	Origin
 	Pinned bool

@@ -5,10 +5,10 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// The roles that there are from the beginning, beside Bootstrap. PostgreSQL's have its numbers.
-// What their members may do is decided in Actor.
+// The predefined roles, other than the bootstrap role. Those that also exist in PostgreSQL have the same OIDs as
+// there. Actor determines the privileges of their members.
 const (
-	// Monitor is pg_monitor: who may see what others do.
+	// Monitor is pg_monitor, whose members can see the activity of other roles.
 	Monitor object.RoleID = 3373
 	// DatabaseOwner is pg_database_owner, whose only member is the owner of the database. It owns
 	// schema public.
@@ -16,16 +16,16 @@ const (
 	// ReadAllData and WriteAllData are pg_read_all_data and pg_write_all_data.
 	ReadAllData  object.RoleID = 6181
 	WriteAllData object.RoleID = 6182
-	// SignalBackend is pg_signal_backend: who may cancel and end the sessions of others.
+	// SignalBackend is pg_signal_backend, whose members can cancel and terminate other roles' sessions.
 	SignalBackend object.RoleID = 4200
-	// Admin is ssmr_admin: who may say where objects live, for all tables.
+	// Admin is ssmr_admin, whose members can control the placement of all tables.
 	Admin object.RoleID = 13100
 )
 
-// firstRole is the lowest number of a role that a client has made.
+// firstUserRole is the lowest ID of a user-created role.
 const firstRole object.RoleID = 16384
 
-// PredefinedRoles are the roles that there are from the beginning, ascending by name.
+// PredefinedRoles returns the roles that every cluster starts with, sorted by name.
 func PredefinedRoles() []Role {
 	return []Role{
 		{ID: DatabaseOwner, Name: "pg_database_owner", Connections: -1},
@@ -38,10 +38,11 @@ func PredefinedRoles() []Role {
 	}
 }
 
-// Predefined reports whether it is one of the roles that there are from the beginning.
+// Predefined reports whether r is one of the PredefinedRoles.
 func (r *Role) Predefined() bool { return r.ID != 0 && r.ID < firstRole }
 
-// predefined are the rights on all that is of a class that the actor has by such a role.
+// predefinedRights returns the privileges that the actor has on every object of class c through membership in
+// predefined roles.
 func (a *Actor) predefined(c Class) (all privilege.Set) {
 	reads, writes := a.has[ReadAllData], a.has[WriteAllData]
 	switch {

@@ -13,7 +13,7 @@ import (
 type Role struct {
 	ID   object.RoleID `json:"id"`
 	Name string        `json:"name"`
-	// Version is the oracle's clock when the role was made, or changed last.
+	// Version is the oracle's logical clock at the time the role was created or last changed.
 	Version uint64 `json:"version"`
 
 	Superuser   bool `json:"superuser,omitempty"`
@@ -23,27 +23,27 @@ type Role struct {
 	NoInherit   bool `json:"noInherit,omitempty"`
 	Replication bool `json:"replication,omitempty"`
 	BypassRLS   bool `json:"bypassRLS,omitempty"`
-	// Connections bounds the sessions of the role on a node; negative: no bound.
+	// ConnectionLimit is the maximum number of sessions of the role on each node. A negative value means no limit.
 	Connections int `json:"connections"`
-	// ValidUntil is when the password ends; zero: never.
+	// ValidUntil is the time at which the password expires. The zero value means never.
 	ValidUntil time.Time `json:"validUntil,omitzero"`
-	// Secret is what the password is checked by (auth.NewSecret); empty: it has none.
+	// Secret is the password verifier (see auth.NewSecret). It is empty if the role has no password.
 	Secret string `json:"secret,omitempty"`
-	// MemberOf are the roles that it is a member of.
+	// MemberOf lists the roles that this role is a direct member of.
 	MemberOf []Membership `json:"memberOf,omitempty"`
 	Comment  string       `json:"comment,omitempty"`
-	// Defaults are the privileges on what it will make, as far as they were changed.
+	// DefaultPrivileges holds the changes that ALTER DEFAULT PRIVILEGES has made for this role.
 	Defaults []Defaults `json:"defaults,omitempty"`
 }
 
-// Membership is that of one role in another.
+// Membership records that a role is a member of another role.
 type Membership struct {
 	Role object.RoleID `json:"role"`
-	// Admin says that the member may make others members.
+	// Admin is the ADMIN OPTION: the member can grant the role to others.
 	Admin bool `json:"admin,omitempty"`
 }
 
-// Bootstrap is the role that every database begins with. It cannot be dropped.
+// Bootstrap returns the initial superuser role. It cannot be dropped.
 func Bootstrap() Role {
 	return Role{
 		ID: BootstrapRole, Name: "postgres", Superuser: true, CreateRole: true, CreateDB: true, Login: true, Replication: true,
@@ -51,20 +51,21 @@ func Bootstrap() Role {
 	}
 }
 
-// BootstrapRole is the id of Bootstrap, as PostgreSQL has it.
+// BootstrapRole is the ID of the Bootstrap role, which is the same as in PostgreSQL.
 const BootstrapRole object.RoleID = 10
 
-// RoleChange asks the oracle to make, replace and remove roles, all or none. Those with an
-// ID replace the role that has it, in the Version that they were made from; another one there
-// is 40001. Those without are new.
+// RoleChange asks the oracle to create, replace and drop roles atomically. A role in Set without an ID is created.
+// Any other replaces the role with that ID and carries the Version that it was derived from. The change fails with
+// 40001 if that version is no longer current.
 type RoleChange struct {
 	Set  []Role `json:"set"`
 	Drop []Role `json:"drop"`
-	// Settings are changed in their order. Those of a role that is dropped are removed.
+	// Settings lists changes to settings, which are applied in order. The settings of a dropped role are removed
+	// automatically.
 	Settings []SettingChange `json:"settings,omitempty"`
 }
 
-// ApplySettings makes the change of settings; the old ones stay as they are.
+// ApplySettings returns the settings that result from the change. It does not modify its argument.
 func (c *RoleChange) ApplySettings(settings []Setting) ([]Setting, *pgerror.Error) {
 	for i := range c.Settings {
 		var failure *pgerror.Error
@@ -87,9 +88,9 @@ func (c *RoleChange) dropped() map[object.RoleID]bool {
 	return dropped
 }
 
-// Apply makes the change. It returns all roles, ascending by name, and those that were changed or
-// made, which newID and newVersion have numbered; roles stays as it is. Who was a member of a role
-// that is dropped is one no more.
+// Apply applies the change without modifying roles. It returns all roles sorted by name, and the roles that were
+// created or changed. These get their IDs and versions from newID and newVersion. Memberships in a dropped role are
+// removed.
 func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion func() uint64) (next, changed []Role, failure *pgerror.Error) {
 	set := newRoleSet(roles)
 	for i := range c.Drop {
@@ -127,7 +128,7 @@ func (c *RoleChange) Apply(roles []Role, newID func() object.RoleID, newVersion 
 	return set.list(roles, changed), changed, nil
 }
 
-// roleSet is roles while they are changed.
+// roleSet indexes roles by ID and by name while a RoleChange is applied.
 type roleSet struct {
 	byID   map[object.RoleID]*Role
 	byName map[string]*Role
@@ -141,7 +142,7 @@ func newRoleSet(roles []Role) roleSet {
 	return s
 }
 
-// put adds a role, which replaces that of the same id.
+// put adds a role, replacing any role with the same ID.
 func (s roleSet) put(r *Role) {
 	s.remove(r.ID)
 	s.byID[r.ID], s.byName[r.Name] = r, r
@@ -154,8 +155,7 @@ func (s roleSet) remove(id object.RoleID) {
 	}
 }
 
-// refuse says why a role cannot be replaced: it was changed meanwhile, or another one has its
-// name.
+// checkConflict returns an error if r was changed concurrently or if another role has its name.
 func (s roleSet) refuse(r *Role) *pgerror.Error {
 	if other := s.byName[r.Name]; other != nil && other.ID != r.ID {
 		return pgerror.New(pgerror.DuplicateObject, "role \"%s\" already exists", r.Name)
@@ -166,7 +166,7 @@ func (s roleSet) refuse(r *Role) *pgerror.Error {
 	return nil
 }
 
-// list returns the roles, ascending by name. Each is among those that there were, or those that were changed.
+// list returns the roles in the set, sorted by name. Each must be an element of were or changed.
 func (s roleSet) list(were, changed []Role) []Role {
 	list := make([]Role, 0, len(s.byID))
 	for _, roles := range [][]Role{were, changed} {
@@ -176,11 +176,11 @@ func (s roleSet) list(were, changed []Role) []Role {
 			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Role) int { return strings.Compare(a.Name, b.Name) }) // most are in order
+	slices.SortStableFunc(list, func(a, b Role) int { return strings.Compare(a.Name, b.Name) }) // the list is almost sorted already
 	return list
 }
 
-// WithRole returns roles with one more, which replaces that of the same id.
+// WithRole returns a copy of roles with r added, replacing any role with the same ID.
 func WithRole(roles []Role, r Role) []Role {
 	roles = withoutRole(roles, r.ID)
 	at, _ := slices.BinarySearchFunc(roles, r.Name, compareRole)
@@ -193,7 +193,7 @@ func withoutRole(roles []Role, id object.RoleID) []Role {
 
 func compareRole(r Role, name string) int { return strings.Compare(r.Name, name) }
 
-// Role finds a role by its name; nil if there is none.
+// Role returns the role with the given name, or nil if there is none.
 func (s *Snapshot) Role(name string) *Role {
 	at, found := slices.BinarySearchFunc(s.Roles, name, compareRole)
 	if !found {
@@ -202,7 +202,7 @@ func (s *Snapshot) Role(name string) *Role {
 	return &s.Roles[at]
 }
 
-// RoleByID finds a role; nil if there is none.
+// RoleByID returns the role with the given ID, or nil if there is none.
 func (s *Snapshot) RoleByID(id object.RoleID) *Role {
 	if i := slices.IndexFunc(s.Roles, func(r Role) bool { return r.ID == id }); i >= 0 {
 		return &s.Roles[i]
@@ -210,20 +210,18 @@ func (s *Snapshot) RoleByID(id object.RoleID) *Role {
 	return nil
 }
 
-// Member reports whether a role is, itself or over others, a member of a role. Every role is a
-// member of itself.
+// IsMember reports whether one role is a direct or indirect member of another. Every role is a member of itself.
 func (s *Snapshot) Member(role, of object.RoleID) bool {
 	return role == of || s.anyMembership(role, func(m Membership) bool { return m.Role == of })
 }
 
-// Admits reports whether a role may make others members of a role: it has the admin option itself,
-// or a role has it that it is a member of.
+// HasAdminOption reports whether role can grant the role to to others. It can if it has the ADMIN OPTION, either
+// directly or through a role that it is a member of.
 func (s *Snapshot) Admits(role, to object.RoleID) bool {
 	return s.anyMembership(role, func(m Membership) bool { return m.Role == to && m.Admin })
 }
 
-// anyMembership reports whether fn is true for a membership of a role, or of one that it is a member
-// of.
+// anyMembership reports whether fn returns true for any direct or indirect membership of role.
 func (s *Snapshot) anyMembership(role object.RoleID, fn func(Membership) bool) bool {
 	seen := make(map[object.RoleID]bool)
 	var search func(id object.RoleID) bool

@@ -8,9 +8,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// MayChangeRoles refuses changes of roles that are not by's to make: a superuser's are of superusers
-// alone, others' of those who may create roles, members those of admins too, and the own password
-// is everybody's.
+// CheckRoleChange returns an error if the role by is not allowed to make the change. Only superusers can change
+// superusers. Changing other roles requires CREATEROLE, with two exceptions: the ADMIN OPTION is sufficient to
+// change memberships, and every role can change its own password.
 func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 	if by.Superuser {
 		return nil
@@ -53,7 +53,7 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 				return err
 			}
 		case was == nil:
-			// The oracle refuses it.
+			// The role no longer exists, so the oracle will reject the change.
 		case was.Superuser || next.Superuser || was.Replication != next.Replication || was.BypassRLS != next.BypassRLS:
 			return denied("must be superuser to alter superuser roles or change superuser attribute")
 		default:
@@ -65,7 +65,7 @@ func (s *Snapshot) MayChangeRoles(by *Role, change *RoleChange) error {
 	return nil
 }
 
-// mayAlter refuses changes of one role that is no superuser.
+// checkAlterRole returns an error if by is not allowed to change the non-superuser role was into next.
 func mayAlter(snap *Snapshot, by, was, next *Role) error {
 	if err := mayAdmit(snap, by, was, next); err != nil || by.CreateRole {
 		return err
@@ -81,8 +81,9 @@ func mayAlter(snap *Snapshot, by, was, next *Role) error {
 	return nil
 }
 
-// mayAdmit refuses memberships that are not by's to give or take. Those of superusers are theirs
-// alone: a member can become one.
+// checkMembershipChange returns an error if by is not allowed to grant or revoke the memberships that differ
+// between was and next. Only superusers can change membership in a superuser role, because a member can switch to
+// that role.
 func mayAdmit(snap *Snapshot, by, was, next *Role) error {
 	memberships := make(map[object.RoleID]Membership)
 	if was != nil {
@@ -102,7 +103,7 @@ func mayAdmit(snap *Snapshot, by, was, next *Role) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		switch role := snap.RoleByID(id); {
-		case role == nil: // it was dropped
+		case role == nil: // the role was dropped
 		case role.Superuser:
 			return pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to alter superusers")
 		case !by.CreateRole && !snap.Admits(by.ID, id):
@@ -112,7 +113,8 @@ func mayAdmit(snap *Snapshot, by, was, next *Role) error {
 	return nil
 }
 
-// sameAttributes compares all but memberships.
+// sameAttributes reports whether two roles have the same attributes. It ignores memberships and the attributes that
+// only a superuser can change.
 func sameAttributes(a, b *Role) bool {
 	x, y := *a, *b
 	x.MemberOf, y.MemberOf = nil, nil

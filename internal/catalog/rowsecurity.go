@@ -8,33 +8,33 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// RowSecurity is PostgreSQL's row level security of a table. (A Policy, without more, is one of
-// placement.)
+// RowSecurity holds a table's row-level security settings and policies. They are unrelated to placement policies.
 type RowSecurity struct {
 	Enabled bool `json:"enabled,omitempty"`
-	// Forced says that it holds for the table's owner, too.
+	// Forced means that row security also applies to the table's owner.
 	Forced   bool        `json:"forced,omitempty"`
-	Policies []RowPolicy `json:"policies,omitempty"` // ascending by name
+	Policies []RowPolicy `json:"policies,omitempty"` // sorted by name
 }
 
-// RowPolicy says which rows of a table some roles may see, or write.
+// RowSecurityPolicy restricts the rows of a table that certain roles can read or write.
 type RowPolicy struct {
 	Name string `json:"name"`
-	// Command is what it is for; 0: everything.
+	// Command is the command that the policy applies to. The zero value means all commands.
 	Command RowCommand `json:"command,omitempty"`
-	// Restrictive says that all such policies must allow a row; of the others one is enough.
+	// Restrictive distinguishes restrictive from permissive policies. A row must pass all restrictive policies and
+	// at least one permissive policy.
 	Restrictive bool `json:"restrictive,omitempty"`
-	// Roles are those that it is for; privilege.Public is every role.
+	// Roles lists the roles that the policy applies to. privilege.Public stands for every role.
 	Roles []object.RoleID `json:"roles"`
-	// Using is the condition on rows that are there, and Check that on what is written; nil: none
-	// was given.
+	// Using is the condition for existing rows, and Check is the condition for new rows. Each is nil if it was not
+	// specified.
 	Using *Condition `json:"using,omitempty"`
 	Check *Condition `json:"check,omitempty"`
-	// Needs are the tables, sequences and types that these name: see Table.Needs.
+	// Dependencies lists the tables, sequences and types that the conditions refer to. See Table.Dependencies.
 	Needs []object.OID `json:"needs,omitempty"`
 }
 
-// Names are those of both conditions.
+// Names returns the tables that the Using and Check conditions refer to.
 func (p *RowPolicy) Names() (list []NamedTable) {
 	for _, c := range []*Condition{p.Using, p.Check} {
 		if c != nil {
@@ -44,20 +44,22 @@ func (p *RowPolicy) Names() (list []NamedTable) {
 	return list
 }
 
-// Condition is a condition on a row: its text for people, its encoding (expr.Append) for the
-// planner.
+// StoredExpr is an expression over a row, as stored in the catalog. Text is its SQL source, for display. Expr is
+// its encoding (see expr.Append), for the planner.
 type Condition struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr,omitempty"`
-	// Names is set where a policy's condition has subqueries, which have no encoding: each statement
-	// binds the Text then, in which names mean what they meant when it was written.
+	// Names is set if the condition of a row security policy contains subqueries, which cannot be encoded. Each
+	// statement then binds Text again, and uses Names to resolve names to the tables that they meant when the
+	// policy was created.
 	Names []NamedTable `json:"names,omitempty"`
-	// Parts and Uses are the Text of such a one, cut as that of a View. Those of older versions have none.
+	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses. They are nil
+	// in conditions stored by older versions.
 	Parts []string  `json:"parts,omitempty"`
 	Uses  []NameUse `json:"uses,omitempty"`
 }
 
-// Source is a condition with subqueries as the text of a view is kept.
+// Source returns a condition with subqueries in the form of a View.
 func (c *Condition) Source() *View {
 	if c.Parts == nil {
 		return &View{Text: []string{c.Text}}
@@ -65,26 +67,29 @@ func (c *Condition) Source() *View {
 	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names}
 }
 
-// NamedTable is a table as a Condition names it. The first one of a condition is that of its rows.
+// ReferencedTable records a table that a StoredExpr or a View refers to, with the names that were in effect at its
+// creation. The first one in a StoredExpr is the table whose rows the expression applies to.
 type NamedTable struct {
 	Name  string     `json:"name"`
 	Table object.OID `json:"table"`
-	// Columns are the names of its columns, by index, and Used the indexes of those that are read.
+	// Columns holds the table's column names by index. Used lists the indexes of the columns that are read.
 	Columns []string `json:"columns"`
 	Used    []int    `json:"used,omitempty"`
-	// Keyed says that the query groups by the table's primary key, and takes other columns to follow from it.
+	// GroupedByKey means that the query groups by the table's primary key and relies on other columns being
+	// functionally dependent on it.
 	Keyed bool `json:"keyed,omitempty"`
 }
 
-// Reads reports whether a condition with Names depends on a column of a table; on the table at all
-// where column is negative.
+// Reads reports whether a condition with subqueries depends on the given column of a table. If column is negative,
+// it reports whether the condition depends on the table at all.
 func (c *Condition) Reads(table object.OID, column int) bool {
 	return c != nil && slices.ContainsFunc(c.Names, func(n NamedTable) bool {
 		return n.Table == table && (column < 0 || slices.Contains(n.Used, column))
 	})
 }
 
-// Reader is a policy with subqueries that depends on a column of a table, or on any where that is negative; nil: there is none.
+// DependentPolicy returns a policy with subqueries that depends on the given column of a table, or nil if there is
+// none. A negative column matches any use of the table.
 func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
 	for i := range s.Policies {
 		if p := &s.Policies[i]; p.Using.Reads(table, column) || p.Check.Reads(table, column) {
@@ -94,10 +99,11 @@ func (s *RowSecurity) Reader(table object.OID, column int) *RowPolicy {
 	return nil
 }
 
-// RowCommand is what a RowPolicy is for. On disk: append only.
+// RowSecurityCommand is the SQL command that a RowSecurityPolicy applies to. The values are stored on disk, so only
+// append new ones.
 type RowCommand uint8
 
-// The commands.
+// The commands that a row security policy can apply to.
 const (
 	EveryCommand RowCommand = iota
 	SelectRows
@@ -106,27 +112,27 @@ const (
 	DeleteRows
 )
 
-// String names the command as CREATE POLICY does.
+// String returns the command as it is spelled in CREATE POLICY.
 func (c RowCommand) String() string {
 	return [...]string{"ALL", "SELECT", "INSERT", "UPDATE", "DELETE"}[min(c, DeleteRows)]
 }
 
-// Policy finds the place of a policy, or where it would be.
+// Policy returns the index of the named policy in Policies, or the index at which to insert it.
 func (s *RowSecurity) Policy(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(s.Policies, name, func(p RowPolicy, name string) int { return strings.Compare(p.Name, name) })
 }
 
-// Mentions reports whether a policy is for a role.
+// Mentions reports whether any policy lists the role.
 func (s *RowSecurity) Mentions(role object.RoleID) bool {
 	return slices.ContainsFunc(s.Policies, func(p RowPolicy) bool { return slices.Contains(p.Roles, role) })
 }
 
-// Secured reports whether row level security keeps rows of a table from the actor.
+// RowSecurityApplies reports whether the actor is subject to row-level security on t.
 func (a *Actor) Secured(t *Table) bool {
 	return t.Security.Enabled && !a.Superuser && !a.BypassRLS && (t.Security.Forced || !a.Has(a.in.Entry(t.OID, TableClass).Owner))
 }
 
-// RowPolicies are the policies of a table that are for the actor and a command.
+// RowSecurityPolicies returns the policies of t that apply to the actor and the command c.
 func (a *Actor) RowPolicies(t *Table, c RowCommand) (permissive, restrictive []*RowPolicy) {
 	for i := range t.Security.Policies {
 		switch p := &t.Security.Policies[i]; {
@@ -140,16 +146,16 @@ func (a *Actor) RowPolicies(t *Table, c RowCommand) (permissive, restrictive []*
 	return permissive, restrictive
 }
 
-// subject reports whether a policy is for the actor.
+// policyApplies reports whether p applies to the actor.
 func (a *Actor) subject(p *RowPolicy) bool {
 	return slices.ContainsFunc(p.Roles, func(r object.RoleID) bool { return r == privilege.Public || a.Has(r) })
 }
 
-// KeySecured is in a SecurityKey where row level security holds for a table.
+// KeySecured appears in a SecurityKey once for each table on which row-level security applies.
 const KeySecured = "+"
 
-// SecurityKey tells apart the actors for whom row level security makes different statements of one
-// over some tables: those with the same key can share a plan.
+// SecurityKey returns a string that identifies which row security policies of the tables apply to the actor. Actors
+// with the same key can share a plan.
 func (a *Actor) SecurityKey(tables []*Table) string {
 	var key []byte
 	for _, t := range tables {

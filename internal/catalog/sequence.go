@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Sequence is what the definition of a sequence says of its values. Those of serial and identity columns
-// are sequences like others, which end with the column.
+// Sequence holds the parameters of a sequence. Serial and identity columns use ordinary sequences, which are
+// dropped together with the column.
 type Sequence struct {
 	Type      datum.Type `json:"type"` // smallint, integer or bigint
 	Start     int64      `json:"start"`
@@ -19,27 +19,28 @@ type Sequence struct {
 	Max       int64      `json:"max"`
 	Cache     int64      `json:"cache"`
 	Cycle     bool       `json:"cycle,omitempty"`
-	// Owner is the column that the sequence ends with; zero: none.
+	// Owner is the column that owns the sequence (OWNED BY), or zero if there is none.
 	Owner ColumnRef `json:"owner,omitzero"`
-	// Identity says that it is that of an identity column, which cannot be without it.
+	// Identity means that the sequence belongs to an identity column and cannot be removed from it.
 	Identity bool `json:"identity,omitempty"`
-	// State is the number by which the oracle knows what was given out. RESTART gives another one, whose
-	// first value is First.
+	// State is the key under which the oracle records the position of the sequence. RESTART assigns a new State,
+	// whose first value is First.
 	State object.OID `json:"state"`
 	First int64      `json:"first"`
 }
 
-// NewSequence is an ascending sequence of all values of a type.
+// NewSequence returns a sequence that counts from 1 to the maximum of type t.
 func NewSequence(t datum.Type) *Sequence {
 	return &Sequence{Type: t, Start: 1, Increment: 1, Min: 1, Max: MaxOf(t), Cache: 1, First: 1}
 }
 
-// SameValues reports whether values that were taken by one definition of a sequence are right by another.
+// SameValues reports whether values allocated under the definition s are also valid under o.
 func (s *Sequence) SameValues(o *Sequence) bool {
 	return s.State == o.State && s.Increment == o.Increment && s.Min == o.Min && s.Max == o.Max && s.Cycle == o.Cycle
 }
 
-// Within refuses a value outside of the limits. what is the option that gives it.
+// CheckBounds returns an error if n is less than Min or greater than Max. what is the name of the option that
+// specified n.
 func (s *Sequence) Within(what string, n int64) error {
 	switch {
 	case n < s.Min:
@@ -50,7 +51,7 @@ func (s *Sequence) Within(what string, n int64) error {
 	return nil
 }
 
-// MaxOf is the greatest value of an integer type.
+// MaxOf returns the maximum value of an integer type.
 func MaxOf(t datum.Type) int64 {
 	switch {
 	case t.Is(datum.Int2):
@@ -61,17 +62,18 @@ func MaxOf(t datum.Type) int64 {
 	return math.MaxInt64
 }
 
-// Position is where a sequence stands: at its last value, or, where that was not called, before it.
+// SequencePosition is the state of a sequence, like last_value and is_called in PostgreSQL. If Called is false,
+// Last is the next value to return.
 type Position struct {
 	Last   int64 `json:"last"`
 	Called bool  `json:"called"`
 }
 
-// Begin is where a sequence stands that has given out nothing.
+// StartPosition returns the position of a sequence that has not returned any value yet.
 func (s *Sequence) Begin() Position { return Position{Last: s.First} }
 
-// Take returns the next values behind a position, at most count: n from first on, Increment apart, and
-// where the sequence stands then. n is 0 where there are no more.
+// Take allocates up to count values after position p. It returns the first value, the number of values and the new
+// position. The values are Increment apart. n is 0 if the sequence is exhausted.
 func (s *Sequence) Take(p Position, count int64) (first, n int64, next Position) {
 	first = p.Last
 	switch more := s.behind(p.Last); {
@@ -89,7 +91,7 @@ func (s *Sequence) Take(p Position, count int64) (first, n int64, next Position)
 	return first, n, Position{Last: first + (n-1)*s.Increment, Called: true}
 }
 
-// behind counts the values that follow one.
+// countAfter returns the number of values between v (exclusive) and the end of the sequence.
 func (s *Sequence) behind(v int64) int64 {
 	room, step := uint64(s.Max)-uint64(v), uint64(s.Increment)
 	if s.Increment < 0 {
@@ -101,7 +103,7 @@ func (s *Sequence) behind(v int64) int64 {
 	return int64(min(room/step, math.MaxInt64-1))
 }
 
-// SequenceOf is the sequence that gives a column its values; nil if there is none.
+// SequenceOf returns the sequence that generates the values of a column, or nil if there is none.
 func (s *Snapshot) SequenceOf(c *Column) *Definition {
 	if !c.Serial || c.Dropped {
 		return nil
@@ -109,7 +111,7 @@ func (s *Snapshot) SequenceOf(c *Column) *Definition {
 	return s.Definitions[c.Sequence]
 }
 
-// Sequences are the sequences that belong to columns of a table, ascending by number.
+// Sequences returns the sequences that are owned by columns of t, sorted by OID.
 func (s *Snapshot) Sequences(t *Table) (list []*Definition) {
 	for _, d := range s.Definitions {
 		if d.Sequence != nil && d.Sequence.Owner.Table == t.OID {
@@ -120,7 +122,7 @@ func (s *Snapshot) Sequences(t *Table) (list []*Definition) {
 	return list
 }
 
-// Values counts the values that there are.
+// ValueCount returns the number of values in the sequence's whole range.
 func (s *Sequence) Values() int64 {
 	if s.Increment > 0 {
 		return s.behind(s.Min) + 1
@@ -128,7 +130,7 @@ func (s *Sequence) Values() int64 {
 	return s.behind(s.Max) + 1
 }
 
-// Exhausted is the error of nextval where a sequence has no more values.
+// Exhausted returns the error that nextval reports when the sequence has no more values.
 func (d *Definition) Exhausted() *pgerror.Error {
 	what, end := "maximum", d.Sequence.Max
 	if d.Sequence.Increment < 0 {
@@ -137,20 +139,20 @@ func (d *Definition) Exhausted() *pgerror.Error {
 	return pgerror.New("2200H", "nextval: reached %s value of sequence \"%s\" (%d)", what, d.Name, end)
 }
 
-// Block is some values of a sequence: N of them from First on, Step apart.
+// SequenceBlock is a range of N sequence values that starts at First and advances by Step.
 type Block struct{ First, N, Step int64 }
 
-// Cut takes the first n values, or all where there are fewer.
+// Cut removes and returns the first n values, or all values if there are fewer.
 func (b *Block) Cut(n int64) Block {
 	cut := Block{b.First, min(n, b.N), b.Step}
 	b.First, b.N = b.First+cut.N*b.Step, b.N-cut.N
 	return cut
 }
 
-// Next takes the first value.
+// Next removes and returns the first value.
 func (b *Block) Next() int64 { return b.Cut(1).First }
 
-// Extend adds values, and reports whether they follow those that there are.
+// Extend appends more to b if b is not empty and more directly continues it. It reports whether it did.
 func (b *Block) Extend(more Block) bool {
 	if b.N == 0 || more.N > 0 && (more.Step != b.Step || more.First != b.First+b.N*b.Step) {
 		return false

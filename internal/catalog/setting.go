@@ -8,45 +8,47 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Setting is a value that a parameter begins with in sessions of a role, of a database, or of
-// both.
+// Setting is the session default of a run-time parameter for a role, a database, or a role in a database.
 type Setting struct {
-	Role     object.RoleID `json:"role,omitempty"`     // 0: every role's
-	Database string        `json:"database,omitempty"` // empty: every database's
+	Role     object.RoleID `json:"role,omitempty"`     // 0 for all roles
+	Database string        `json:"database,omitempty"` // empty for all databases
 	Name     string        `json:"name"`
 	Value    string        `json:"value"`
 }
 
-// SettingChange replaces a setting, or removes it.
+// SettingChange sets or removes a Setting.
 type SettingChange struct {
 	Setting
-	// Remove says that it is removed, without a Name all of that role and database but ShareSetting.
+	// Remove deletes the setting. If Name is empty, it deletes all settings of that role and database except
+	// QuotaSetting and Keep.
 	Remove bool `json:"remove,omitempty"`
-	// Of is the database that has to have the name still, or it is 40001; 0: any, or none.
+	// DatabaseOID, if not 0, is the database that the name in Database must still refer to. Otherwise the change
+	// fails with 40001.
 	Of object.OID `json:"of,omitempty"`
-	// Keep names one more that stays where all are removed.
+	// Keep names an additional parameter to preserve when all settings are removed.
 	Keep string `json:"keep,omitempty"`
 }
 
-// Bounds of settings.
+// Limits on settings.
 const (
-	// MaxSettings is how many there can be, of all roles and databases.
+	// MaxSettings is the maximum number of settings over all roles and databases.
 	MaxSettings     = 1000
 	maxSettingBytes = 1 << 10
 )
 
-// ShareSetting is the parameter of a role that says how much of the catalog's room it may have, in percent. Only superusers set it.
+// QuotaSetting is the parameter that limits a role's share of the catalog's capacity, in percent. Only superusers
+// can set it.
 const ShareSetting = "ssmr.catalog_share"
 
-// ReplicationSetting is the other parameter that only superusers set.
+// ReplicationSetting is the parameter session_replication_role. Like QuotaSetting, only superusers can set it.
 const ReplicationSetting = "session_replication_role"
 
 func compareSettings(a, b Setting) int {
 	return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Database, b.Database), cmp.Compare(a.Name, b.Name))
 }
 
-// Apply makes the change. settings stay as they are; what is returned is in their order: by role,
-// database and name.
+// Apply returns the settings that result from the change, without modifying its argument. Both lists are sorted by
+// role, database and name.
 func (c *SettingChange) Apply(settings []Setting) ([]Setting, *pgerror.Error) {
 	next := slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
 		return s.Role == c.Role && s.Database == c.Database && (s.Name == c.Name || c.Name == "" && s.Name != ShareSetting && s.Name != c.Keep)
@@ -61,9 +63,8 @@ func (c *SettingChange) Apply(settings []Setting) ([]Setting, *pgerror.Error) {
 	return slices.Insert(next, at, c.Setting), nil
 }
 
-// SettingsOf returns the values that parameters begin with in a session, by their names. What is
-// said of the role goes before what is said of the database, and what is said of both before
-// either.
+// SettingsOf returns the initial parameter values of a session, keyed by name. Settings for the role override those
+// for the database. Settings for the role in that database override both.
 func (s *Snapshot) SettingsOf(role object.RoleID, database string) map[string]string {
 	values := make(map[string]string)
 	for _, of := range []Setting{{}, {Database: database}, {Role: role}, {Role: role, Database: database}} {

@@ -6,52 +6,54 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Table describes a table as of one schema version. A descriptor that others
-// can see is never changed: a schema change makes a new one.
+// Table is one version of a table's descriptor. A published descriptor is immutable, so a schema change creates a
+// new one.
 //
-// Expressions over a row of the table address columns by their index in
-// Columns; the hidden columns follow behind (SystemColumns).
+// Expressions over a row refer to columns by their index in Columns. The SystemColumns follow after the last of
+// these.
 type Table struct {
 	ID      object.TableID       `json:"id"`
 	OID     object.OID           `json:"oid"`
 	Schema  object.OID           `json:"schema"`
 	Version object.SchemaVersion `json:"version"`
 	Name    string               `json:"name"`
-	// Columns in the order of their creation. A dropped column keeps its place,
-	// because a row names its columns by index.
+	// Columns lists the columns in order of creation. A dropped column keeps its position, because stored rows
+	// identify columns by index.
 	Columns []Column `json:"columns"`
-	// PrimaryKey holds indexes into Columns, in key order. Never empty: a table
-	// declared without one has a hidden uuid column.
+	// PrimaryKey holds indexes into Columns, in key order. It is never empty: a table declared without a primary
+	// key gets a hidden uuid column.
 	PrimaryKey []int   `json:"primaryKey"`
-	KeyName    string  `json:"keyName"` // the constraint's name, "<table>_pkey" unless given
+	KeyName    string  `json:"keyName"` // primary key constraint name; "<table>_pkey" by default
 	Checks     []Check `json:"checks,omitempty"`
-	// Indexes are those beside the primary key's, oldest first: of several that a row breaks, the first is named.
+	// Indexes lists the secondary indexes, oldest first. If a row violates several of them, the error names the
+	// first.
 	Indexes     []Index      `json:"indexes,omitempty"`
 	ForeignKeys []ForeignKey `json:"foreignKeys,omitempty"`
-	// Referrers are the tables that have, or had, foreign keys to this one, ascending. A table gets a new
-	// version with each, so that nobody changes its rows who does not know.
+	// Referrers lists the tables that have or once had a foreign key to this table, in ascending order. Adding one
+	// creates a new descriptor version, so no statement that is unaware of the foreign key can change this table's
+	// rows.
 	Referrers []object.OID `json:"referrers,omitempty"`
-	// TriggersDisabled says that writes of the table neither check foreign keys nor take their actions, which are
-	// triggers in PostgreSQL.
+	// TriggersDisabled means that writes to the table neither check foreign keys nor run referential actions.
+	// PostgreSQL implements both as triggers.
 	TriggersDisabled bool `json:"triggersDisabled,omitempty"`
-	// IndexEntries says that the objects are the entries of a global index; see EntryTable.
+	// IndexEntries means that this is the hidden table of a global index. See EntryTable.
 	IndexEntries bool `json:"indexEntries,omitempty"`
-	// View is set where the table is a view.
+	// View is set if the table is a view or a materialized view.
 	View *View `json:"view,omitempty"`
-	// Security says who may see and write which of the rows.
+	// Security holds the row-level security settings and policies.
 	Security  RowSecurity `json:"security,omitzero"`
 	Placement Placement   `json:"placement"`
 	Rules     Rules       `json:"rules,omitzero"`
-	// Fenced says that a schema change is under way: no statement may start on
-	// this descriptor until the next one is public.
+	// Fenced means that a schema change is in progress. No statement may start with this descriptor. Statements
+	// must wait until the next version is published.
 	Fenced bool `json:"fenced,omitempty"`
-	// Holder is the transaction that changes a fenced table, and has it for itself until it ends;
-	// zero where the change is a transaction of its own.
+	// Holder is the transaction that is changing a fenced table. It has exclusive access to the table until it
+	// ends. Holder is zero if the schema change runs as a transaction by itself.
 	Holder object.TransactionID `json:"holder,omitzero"`
 }
 
-// UnmarshalJSON reads a descriptor. One that was written before there were schemas is of public,
-// and of a table that has its first id.
+// UnmarshalJSON decodes a descriptor. Descriptors from older versions lack a schema and an OID. They default to
+// schema public and to the table's ID.
 func (t *Table) UnmarshalJSON(b []byte) error {
 	type plain Table
 	if err := format.Unmarshal(b, (*plain)(t)); err != nil {
@@ -71,40 +73,42 @@ type Column struct {
 	Name    string     `json:"name"`
 	Type    datum.Type `json:"type"`
 	NotNull bool       `json:"notNull,omitempty"`
-	// Collation is the one that the column was declared with; empty: the default.
+	// Collation is the declared collation, or empty for the default.
 	Collation string `json:"collation,omitempty"`
-	// Domain is set where the column was declared with one; Type is the type below it then.
+	// Domain is set if the column was declared with a domain type. Type is then the domain's base type.
 	Domain  *ColumnDomain `json:"domain,omitempty"`
 	Default *Default      `json:"default,omitempty"`
-	// Generated computes the column from the others (GENERATED ALWAYS AS ... STORED); nil: it is no such one.
+	// Generated is the expression of a generated column (GENERATED ALWAYS AS ... STORED), or nil for other columns.
 	Generated *Default `json:"generated,omitempty"`
-	// Serial is set for serial and identity columns, and where the default is the next value of a
-	// sequence. Sequence is its number.
+	// Serial is set for serial and identity columns, and for columns whose default is the next value of a sequence.
+	// Sequence is the OID of that sequence.
 	Serial   bool       `json:"serial,omitempty"`
 	Sequence object.OID `json:"sequence,omitempty"`
-	// NewSequence is what the oracle makes the sequence of a new column from; nil where it has one, or gets
-	// the usual one.
+	// NewSequence is the template from which the oracle creates the sequence of a new column. It is nil if the
+	// column already has a sequence or gets one with default parameters.
 	NewSequence *Definition `json:"newSequence,omitempty"`
 	Always      bool        `json:"always,omitempty"`   // GENERATED ALWAYS AS IDENTITY
 	Identity    bool        `json:"identity,omitempty"` // declared as identity, not as serial
 	Hidden      bool        `json:"hidden,omitempty"`   // not in SELECT *
 	Dropped     bool        `json:"dropped,omitempty"`
-	// Missing is the value of the column in rows written before the column was
-	// added, as datum.AppendDatum; nil means NULL.
+	// Missing is the column's value in rows that were written before the column was added, encoded by
+	// datum.AppendDatum. Nil means NULL.
 	Missing []byte `json:"missing,omitempty"`
 }
 
-// Default is a column's default: its text for people, its encoding (expr.Append)
-// for the planner.
+// DefaultExpr is the default expression of a column or domain. Text is its SQL source, for display. Expr is its
+// encoding (see expr.Append), for the planner.
 type Default struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr"`
-	// Needs are the tables, sequences and types that a default named when it was made: see Table.Needs.
+	// Dependencies lists the tables, sequences and types that the expression referred to when it was created. See
+	// Table.Dependencies.
 	Needs []object.OID `json:"needs,omitempty"`
 }
 
-// Needs are the tables, sequences and types that the table's defaults and policies name. The oracle keeps a drop of these from
-// crossing the statement that names them; what older versions have made is not among them.
+// Dependencies returns the tables, sequences and types that the table's column defaults and row security policies
+// refer to. The oracle uses the list to keep a DROP of these objects from racing with the statement that adds the
+// reference. References created by older versions are not listed.
 func (t *Table) Needs() (list []object.OID) {
 	for i := range t.Columns {
 		if d := t.Columns[i].Default; d != nil {
@@ -117,36 +121,35 @@ func (t *Table) Needs() (list []object.OID) {
 	return list
 }
 
-// Check is a CHECK constraint over one row.
+// CheckConstraint is a CHECK constraint.
 type Check struct {
 	Name string `json:"name"`
 	Text string `json:"text"`
 	Expr []byte `json:"expr"`
-	// NotValid says that rows which were there before it may break it.
+	// NotValid means that rows that existed before the constraint may violate it.
 	NotValid bool `json:"notValid,omitempty"`
-	// NoInherit is kept to be shown: no table inherits from another.
+	// NoInherit is only stored for display, because ssmr has no table inheritance.
 	NoInherit bool `json:"noInherit,omitempty"`
 }
 
-// Placement names the policy that chooses where new objects of the table live.
+// Placement specifies the placement policy that chooses the partition for a table's new rows.
 type Placement struct {
 	Policy  string            `json:"policy"`
 	Options map[string]string `json:"options,omitempty"`
-	// Program says that the policy is a program of its own (Snapshot.Policies), which
-	// cannot be dropped while a table has it.
+	// IsPlugin means that the policy is a plugin (see Snapshot.Policies). Such a policy cannot be dropped while a
+	// table uses it.
 	Program bool `json:"program,omitempty"`
-	// Static is set where the home of every object follows from its key alone,
-	// so that the directory holds only objects that were moved or pinned. Columns are then
-	// the indexes into PrimaryKey whose values are hashed; empty means the whole
-	// object id.
+	// Static means that the home partition of every object is computed from its key. The directory then only holds
+	// objects that were moved or pinned. Columns lists the positions in PrimaryKey whose values are hashed. If it
+	// is empty, the whole object ID is hashed.
 	Static  bool  `json:"static,omitempty"`
 	Columns []int `json:"columns,omitempty"`
-	// Group is set where rows live together by their first key columns. Columns are these then.
+	// Group is set if the table has placement groups. Columns then lists the group's columns.
 	Group Group `json:"group,omitzero"`
 }
 
-// Hidden columns that any SELECT can name, in the order in which they follow
-// the table's own columns in a row.
+// The system columns, which are hidden but can be selected by name. In a row they follow the table's own columns,
+// in this order.
 const (
 	PartitionColumn = iota // _partition, integer
 	LocationColumn         // _location_version, bigint
@@ -154,54 +157,57 @@ const (
 	systemColumns
 )
 
-// SystemColumns are the hidden columns of every table: column i of these has
-// the row index len(table.Columns)+i.
+// SystemColumns describes the hidden columns of every table. SystemColumns[i] has the index len(table.Columns)+i in
+// a row.
 var SystemColumns = [systemColumns]Column{
 	PartitionColumn: {Name: "_partition", Type: datum.Int4, NotNull: true, Hidden: true},
 	LocationColumn:  {Name: "_location_version", Type: datum.Int8, NotNull: true, Hidden: true},
 	RevisionColumn:  {Name: "_revision", Type: datum.Int8, NotNull: true, Hidden: true},
 }
 
-// Partition describes a partition: where its replicas are.
+// Partition describes a partition and the nodes that hold its replicas.
 type Partition struct {
 	ID       object.PartitionID `json:"id"`
 	Replicas []object.NodeID    `json:"replicas"`
-	// Group orders the partition's commands; others may be in it, the oracle too. All
-	// that are in one have the same replicas and the same leader.
+	// RaftGroup is the Raft group that orders the partition's commands. Other partitions and the oracle may share
+	// it, in which case they have the same replicas and the same leader.
 	Group object.GroupID `json:"group"`
 	PartitionLimits
 }
 
-// Snapshot is the whole catalog as of one entry of the oracle's log. Immutable.
+// Snapshot is the whole catalog as of one entry in the oracle's log. It is immutable.
 type Snapshot struct {
 	Version uint64
 	Tables  map[object.TableID]*Table
-	Names   map[Name]*Table       // of Tables
-	Numbers map[object.OID]*Table // of Tables, by the numbers that these keep
-	Schemas []Schema              // ascending by name
-	// Database is the one whose schemas these are (see In); 0: the first one, or all.
+	Names   map[Name]*Table       // Tables, keyed by qualified name
+	Numbers map[object.OID]*Table // Tables, keyed by OID, which is stable unlike the ID
+	Schemas []Schema              // sorted by name
+	// Database is the database that Schemas is restricted to (see ForDatabase). It is 0 for the initial database
+	// and for an unrestricted snapshot.
 	Database object.OID
-	whole    *Snapshot             // that this one is a part of; nil: itself
+	whole    *Snapshot             // source of a ForDatabase snapshot; otherwise nil
 	Entries  map[object.OID]*Entry // see Snapshot.Entry
-	// Definitions are those of what is neither table nor schema, and Defined their numbers by name.
+	// Definitions holds the sequences, types, extensions and databases by OID. DefinitionOIDs maps their names to
+	// these OIDs.
 	Definitions map[object.OID]*Definition
 	Defined     map[Name]object.OID
-	Partitions  []Partition // ascending by id
-	Policies    []Policy    // programs, ascending by name
-	Roles       []Role      // ascending by name
-	Settings    []Setting   // of roles and databases
-	// Slots says which partition each slot belongs to, and since when.
-	Slots []object.Location // object.Slots long
-	// Groups are the groups of Tables, as GroupsOf gives them; nil: there are none.
+	Partitions  []Partition // sorted by ID
+	Policies    []Policy    // placement policy plugins, sorted by name
+	Roles       []Role      // sorted by name
+	Settings    []Setting   // session defaults of roles and databases
+	// Slots maps each hash slot to its partition and the version of that assignment.
+	Slots []object.Location // the length is object.Slots
+	// Groups is the result of GroupsOf(Tables). It is nil if no table has placement groups.
 	Groups map[object.TableID]*Table
-	// GroupedEntries are the tables of index entries that live in these, as GroupedEntriesOf gives them.
+	// GroupedEntries is the result of GroupedEntriesOf(Tables): the index entry tables that are stored in placement
+	// groups.
 	GroupedEntries map[object.TableID]*Table
 }
 
-// TableByOID finds a table by the number that it keeps; nil if there is none.
+// TableByOID returns the table with the given OID, or nil if there is none.
 func (s *Snapshot) TableByOID(id object.OID) *Table { return s.Numbers[id] }
 
-// SetTables has a snapshot that is being made know these tables, which are its own from then on.
+// SetTables sets the tables of a snapshot that is under construction. The snapshot takes ownership of the map.
 func (s *Snapshot) SetTables(tables map[object.TableID]*Table) {
 	s.Tables, s.Names, s.Numbers = tables, make(map[Name]*Table, len(tables)), make(map[object.OID]*Table, len(tables))
 	for _, t := range tables {
@@ -209,7 +215,7 @@ func (s *Snapshot) SetTables(tables map[object.TableID]*Table) {
 	}
 }
 
-// PutTable adds a table to a snapshot that is being made, or puts it in the place of the one that has its number.
+// PutTable adds a table to a snapshot that is under construction, replacing any table with the same OID.
 func (s *Snapshot) PutTable(t *Table) {
 	if old := s.Numbers[t.OID]; old != nil {
 		s.RemoveTable(old)
@@ -217,7 +223,7 @@ func (s *Snapshot) PutTable(t *Table) {
 	s.Tables[t.ID], s.Names[t.FullName()], s.Numbers[t.OID] = t, t, t
 }
 
-// RemoveTable takes a table out of a snapshot that is being made.
+// RemoveTable removes a table from a snapshot that is under construction.
 func (s *Snapshot) RemoveTable(t *Table) {
 	delete(s.Tables, t.ID)
 	delete(s.Names, t.FullName())

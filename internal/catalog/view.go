@@ -10,61 +10,66 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// View makes a table a view: it has no objects, and its rows are those of a query. A materialized one
-// has the rows as objects that the query had when it was filled last.
+// View is the part of a table descriptor that makes it a view. A plain view stores no rows. A materialized view
+// stores the result of its query as of the last refresh.
 type View struct {
-	// Text is the query as it was written, cut at the names of tables, of types of users and of functions of
-	// extensions, and at literals of regclass: behind Text[i] stands Uses[i].
+	// Text is the query's source text, split around table names, user-defined type names, extension function names
+	// and regclass literals. Uses[i] describes the reference that follows Text[i].
 	Text []string  `json:"text"`
 	Uses []NameUse `json:"uses,omitempty"`
-	// Names are the tables that the query reads, as they were called. The first one is the view itself.
+	// Names lists the tables that the query reads, under the names that they had when the view was created. The
+	// first element is the view itself.
 	Names []NamedTable `json:"names"`
-	// Zone, DateOrder and IntervalStyle are those that the literals of the query were written for.
+	// Zone, DateOrder and IntervalStyle are the session settings under which the query's literals were written.
 	Zone          string              `json:"zone,omitempty"`
 	DateOrder     datum.DateOrder     `json:"dateOrder,omitempty"`
 	IntervalStyle datum.IntervalStyle `json:"intervalStyle,omitempty"`
 
-	// Writable are the columns that INSERT and UPDATE can set; nil: it cannot be written through.
+	// Writable lists the columns that INSERT and UPDATE can set. It is nil if the view is not updatable.
 	Writable []int `json:"writable,omitempty"`
 
 	Materialized bool `json:"materialized,omitempty"`
-	Populated    bool `json:"populated,omitempty"` // a materialized one that has been filled
-	// Invoker says that who reads the view needs the privileges on what it reads, and not its owner.
+	Populated    bool `json:"populated,omitempty"` // the materialized view has been filled with data
+	// Invoker is the security_invoker option. Privileges on the underlying tables are checked for the current role
+	// instead of the view's owner.
 	Invoker bool        `json:"invoker,omitempty"`
 	Barrier bool        `json:"barrier,omitempty"` // security_barrier
 	Check   CheckOption `json:"check,omitempty"`
 }
 
-// NameUse is a place in a view's query that names a table, a type or a function, or is a literal of regclass.
+// NameReference is an occurrence of a table, type or function name, or of a regclass literal, in a view's query.
 type NameUse struct {
-	Text string `json:"text"` // as it was written
-	Name int    `json:"name"` // which of View.Names it is
-	// Type is the number of the type that it names, and Function the bare name of the function; zero for a table.
+	Text string `json:"text"` // original source text
+	Name int    `json:"name"` // index into View.Names
+	// Type is the OID of the referenced type, and Function is the unqualified name of the referenced function. Both
+	// are zero for a table.
 	Type     object.OID `json:"type,omitempty"`
 	Function string     `json:"function,omitempty"`
-	// Class is the table, view or sequence that a literal of regclass names. If InFrom is set, it is a sequence that is
-	// named in FROM instead.
+	// Class is the table, view or sequence that a regclass literal refers to. If InFrom is set, it is instead a
+	// sequence that is named in a FROM clause.
 	Class  object.OID `json:"class,omitempty"`
 	InFrom bool       `json:"in_from,omitempty"`
-	// Called is what the rest of the query calls the table by; empty where an alias follows.
+	// Alias is the name by which the rest of the query refers to the table. It is empty if an explicit alias
+	// follows in the text.
 	Called string `json:"called,omitempty"`
 }
 
-// CheckOption says which conditions rows must satisfy that are written through a view. On disk: append only.
+// CheckOption is a view's WITH CHECK OPTION setting. It selects the conditions that rows written through the view
+// must satisfy. The values are stored on disk, so only append new ones.
 type CheckOption uint8
 
-// The options.
+// The check options.
 const (
 	NoCheck       CheckOption = iota
-	LocalCheck                // the view's own
-	CascadedCheck             // those of the views below it, too
+	LocalCheck                // only the view's own condition
+	CascadedCheck             // also the conditions of all underlying views
 )
 
-// String names the option as WITH (check_option = ..) does.
+// String returns the option as it is spelled in WITH (check_option = ...).
 func (c CheckOption) String() string { return [...]string{"none", "local", "cascaded"}[c%3] }
 
-// Query is the text of the view's query, in which names mean what they meant when it was written: those of tables by
-// View.Names. quote writes a name.
+// Query returns the view's query text for binding. Its names refer to the same objects as when the view was
+// created, provided that the caller resolves table names through View.Names. quote quotes an identifier.
 func (v *View) Query(s *Snapshot, quote func(string) string) string {
 	return v.text(func(u NameUse) string { return u.inQuery(s, quote) })
 }
@@ -90,10 +95,11 @@ func (u NameUse) class(name, bare string) string {
 	return name
 }
 
-// QuoteLiteral writes a text as a literal in plain quotes.
+// QuoteLiteral returns text as a single-quoted SQL string literal.
 func QuoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// RelationName is the name of the table, view or sequence of a number; false where the database has none.
+// RelationName returns the name of the table, view or sequence with the given OID. ok is false if the database has
+// no such relation.
 func (s *Snapshot) RelationName(id object.OID) (name Name, ok bool) {
 	if t := s.TableByOID(id); t != nil {
 		name = t.FullName()
@@ -105,7 +111,8 @@ func (s *Snapshot) RelationName(id object.OID) (name Name, ok bool) {
 	return name, s.SchemaByID(name.Schema) != nil
 }
 
-// Replace replaces a piece of Query that has no names, and begins at a character (from 1); false where it does not stand there.
+// Replace replaces old with new at the 1-based character position at of the text that Query returns. old must not
+// contain a NameReference. Replace returns false if old is not at that position.
 func (v *View) Replace(s *Snapshot, quote func(string) string, at int, old, new string) bool {
 	for i, part := range v.Text {
 		chars := []rune(part)
@@ -124,7 +131,7 @@ func (v *View) Replace(s *Snapshot, quote func(string) string, at int, old, new 
 	return false
 }
 
-// typeIn is the type that the place names; nil if it names none.
+// typeIn returns the type that u refers to, or nil if u does not refer to a type.
 func (u NameUse) typeIn(s *Snapshot) *Definition {
 	if u.Type == 0 {
 		return nil
@@ -132,12 +139,13 @@ func (u NameUse) typeIn(s *Snapshot) *Definition {
 	return s.Type(datum.Type{OID: uint32(u.Type), Mod: -1})
 }
 
-// Namer writes names as a session has to: with their schemas where it would not find them without.
+// NameFormatter formats names for a session. It adds the schema if the session's search path would not find the
+// object.
 type Namer interface {
 	TableName(*Table) string
 	TypeName(*Definition) string
 	FunctionName(string) string
-	ClassName(object.OID) string // empty where there is no such relation
+	ClassName(object.OID) string // empty if the relation does not exist
 }
 
 func (v *View) text(name func(NameUse) string) string {
@@ -151,7 +159,8 @@ func (v *View) text(name func(NameUse) string) string {
 	return b.String()
 }
 
-// Definition is the query with the names that things have now. quote writes that of a column.
+// Definition returns the view's query for display, using the current names of the referenced objects. quote quotes
+// a column name.
 func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) string {
 	return v.text(func(u NameUse) string {
 		switch d := u.typeIn(s); {
@@ -195,23 +204,23 @@ func (v *View) Definition(s *Snapshot, names Namer, quote func(string) string) s
 	})
 }
 
-// Reads reports whether the view depends on a column of a table; on the table at all where column is
-// negative.
+// Reads reports whether the view depends on the given column of a table. If column is negative, it reports whether
+// the view depends on the table at all.
 func (v *View) Reads(table object.OID, column int) bool {
 	return v != nil && slices.ContainsFunc(v.Names[1:], func(n NamedTable) bool {
 		return n.Table == table && (column < 0 || slices.Contains(n.Used, column))
 	})
 }
 
-// NeedsKey reports whether a view needs a table to have its primary key.
+// NeedsKey reports whether the view depends on the primary key of the given table.
 func (v *View) NeedsKey(table object.OID) bool {
 	return v != nil && slices.ContainsFunc(v.Names[1:], func(n NamedTable) bool { return n.Table == table && n.Keyed })
 }
 
-// IsView reports whether a table has no objects of its own: its rows are those of a query.
+// IsView reports whether t is a plain view, which stores no rows.
 func (t *Table) IsView() bool { return t.View != nil && !t.View.Materialized }
 
-// Kind is what messages call the table.
+// Kind returns the kind of relation as used in messages: "table", "view" or "materialized view".
 func (t *Table) Kind() string {
 	switch {
 	case t.View == nil:
@@ -222,7 +231,7 @@ func (t *Table) Kind() string {
 	return "view"
 }
 
-// ViewsOf are the views that read a table, ascending by their numbers.
+// ViewsOf returns the views that read a table, sorted by OID.
 func (s *Snapshot) ViewsOf(table object.OID) (list []*Table) {
 	for _, t := range s.Tables {
 		if t.View.Reads(table, -1) {

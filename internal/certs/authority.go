@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// The names of the authority's files in its folder. A certificate for NAME is in
-// NAME.crt, its key in NAME.key.
+// The file names of the authority's certificate and key within its directory. A certificate issued for NAME is
+// stored in NAME.crt, and its key in NAME.key.
 const (
 	CACertificate = "ca.crt"
 	CAKey         = "ca.key"
@@ -28,19 +28,19 @@ const (
 	blockCertificate = "CERTIFICATE"
 	blockKey         = "PRIVATE KEY"
 
-	// backdated is how long before its making a certificate is valid: clocks differ.
+	// clockSkewAllowance is how far a certificate's validity is backdated, to allow for clocks that differ.
 	backdated = time.Hour
 )
 
-// Authority signs certificates.
+// Authority is a certificate authority that issues node and client certificates.
 type Authority struct {
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// CreateAuthority makes a certificate authority in a folder, which is made if it is
-// missing. An error wraps fs.ErrExist where there is one already.
+// CreateAuthority creates a certificate authority in dir, creating the directory if necessary. The error wraps
+// fs.ErrExist if dir already holds an authority.
 func CreateAuthority(dir string, until time.Time) (*Authority, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func CreateAuthority(dir string, until time.Time) (*Authority, error) {
 	return OpenAuthority(dir)
 }
 
-// OpenAuthority opens the authority that is in a folder.
+// OpenAuthority opens the certificate authority that is stored in dir.
 func OpenAuthority(dir string) (*Authority, error) {
 	certificates, err := readCertificates(filepath.Join(dir, CACertificate))
 	if err != nil {
@@ -83,8 +83,7 @@ func OpenAuthority(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// IssueNode makes the certificate of a node. hosts are the names and addresses by which
-// clients reach it.
+// IssueNode issues a node certificate. hosts lists the DNS names and IP addresses by which clients reach the node.
 func (a *Authority) IssueNode(node string, hosts []string, until time.Time) error {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: node}, DNSNames: []string{node}, NotAfter: until,
@@ -101,7 +100,7 @@ func (a *Authority) IssueNode(node string, hosts []string, until time.Time) erro
 	return a.issue(node, template)
 }
 
-// IssueClient makes the certificate of a user. Its files begin with "client.".
+// IssueClient issues a user's client certificate, as client.USER.crt and client.USER.key.
 func (a *Authority) IssueClient(user string, until time.Time) error {
 	return a.issue("client."+user, &x509.Certificate{
 		Subject: pkix.Name{CommonName: user}, NotAfter: until,
@@ -110,11 +109,11 @@ func (a *Authority) IssueClient(user string, until time.Time) error {
 	})
 }
 
-// issue makes a key, has the template signed, and writes both. An authority without a
-// certificate signs its own.
+// issue generates a key, signs a certificate from the template and writes both files. If the authority has no
+// certificate yet, the new one is self-signed.
 func (a *Authority) issue(name string, template *x509.Certificate) error {
 	if filepath.Base(name) != name || name == "." {
-		return fmt.Errorf("%q cannot be the name of a file", name)
+		return fmt.Errorf("%q is not a valid file name", name)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -138,7 +137,7 @@ func (a *Authority) issue(name string, template *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	// The key comes first: it is what must not be replaced.
+	// Write the key first, so that an existing key stops the operation before anything is written.
 	path := filepath.Join(a.dir, name)
 	if err := writeNew(path+".key", blockKey, secret, 0o600); err != nil {
 		return err
@@ -146,7 +145,7 @@ func (a *Authority) issue(name string, template *x509.Certificate) error {
 	return writeNew(path+".crt", blockCertificate, certificate, 0o644)
 }
 
-// writeNew writes a file that does not exist yet.
+// writeNew writes a PEM file. It fails if the file already exists.
 func writeNew(path, kind string, content []byte, mode fs.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
@@ -155,7 +154,7 @@ func writeNew(path, kind string, content []byte, mode fs.FileMode) error {
 	return errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: content}), f.Close())
 }
 
-// readCertificates reads all certificates of a file; there is at least one.
+// readCertificates reads all certificates from a PEM file. It fails if there are none.
 func readCertificates(path string) ([]*x509.Certificate, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {

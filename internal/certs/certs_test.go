@@ -148,7 +148,7 @@ func TestRenewedCertificateIsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(log.String(), "ends soon") {
+	if !strings.Contains(log.String(), "expires soon") {
 		t.Errorf("nothing is said of a certificate that ends within the hour: %s", &log)
 	}
 	was := k.current().own.Leaf.SerialNumber
@@ -161,7 +161,7 @@ func TestRenewedCertificateIsRead(t *testing.T) {
 		k.looked = time.Time{}
 	}
 	replace("n1.crt", []byte("half a file"))
-	if k.current().own.Leaf.SerialNumber != was || !strings.Contains(log.String(), "is not taken") {
+	if k.current().own.Leaf.SerialNumber != was || !strings.Contains(log.String(), "could not reload certificate") {
 		t.Errorf("a broken file: %s", &log)
 	}
 	fresh := authority(t)

@@ -1,17 +1,16 @@
-// Package certs makes X.509 certificates, and loads them for TLS.
+// Package certs creates X.509 certificates and loads them for TLS.
 //
-// An Authority is a certificate authority in a folder. It signs certificates of nodes,
-// which prove a node's name to other nodes and its host to clients, and certificates of
-// clients, which prove a user's name and cannot pass for a node:
+// An Authority is a certificate authority that is stored in a directory. It issues node certificates and client
+// certificates. A node certificate proves the node's name to other nodes and its host name to clients. A client
+// certificate proves a user name and cannot be used to impersonate a node.
 //
-//	ca, err := certs.CreateAuthority("certs", 3650*24*time.Hour)
+//	ca, err := certs.CreateAuthority("certs", time.Now().AddDate(10, 0, 0))
 //	err = ca.IssueNode("n1", []string{"db1.example.com", "10.0.0.1"}, time.Now().AddDate(2, 0, 0))
 //	err = ca.IssueClient("ada", time.Now().AddDate(1, 0, 0))
 //
-// A Keeper has one certificate with its key, and the authority that others' certificates
-// must be signed by. It reads the files again when they change, so that a renewed
-// certificate needs no restart:
+// A Reloader holds a certificate, its key and the CA that must have signed the certificates of peers. It reloads
+// the files when they change, so that renewing a certificate needs no restart.
 //
-//	keeper, err := certs.Load(certs.Files{CA: "ca.crt", Certificate: "n1.crt", Key: "n1.key"}, logger)
-//	config := keeper.Server(tls.VerifyClientCertIfGiven)
+//	reloader, err := certs.Load(certs.Files{CA: "ca.crt", Certificate: "n1.crt", Key: "n1.key"}, logger)
+//	config := reloader.ServerConfig(tls.VerifyClientCertIfGiven)
 package certs

@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// Gate bounds the handshakes of TLS that begin in a second, so that a flood of them leaves most of
-// the processor to those who are in. It is made by NewGate.
+// HandshakeLimiter limits the rate of TLS handshakes, so that a flood of new connections leaves most of the CPU to
+// established ones. Create it with NewHandshakeLimiter.
 type Gate struct{ slots chan struct{} }
 
-// handshakeEvery is for how long a handshake keeps the others of its slot waiting. It takes about a
-// quarter of that on a processor.
+// handshakeInterval is how long a handshake occupies a slot. A handshake needs about a quarter of that in CPU time.
 const handshakeEvery = 2 * time.Millisecond
 
-// processors are those that the process has begun with. It may have more threads later.
+// processors is GOMAXPROCS at process start. The setting may be raised later.
 var processors = runtime.GOMAXPROCS(0)
 
-// NewGate makes a gate with a slot for each processor.
+// NewHandshakeLimiter returns a limiter with one slot per CPU.
 func NewGate() *Gate { return &Gate{make(chan struct{}, processors)} }
 
-// Guard has the called side of a new connection wait for its turn before it computes anything. The
-// end of ctx ends the handshake.
+// Apply modifies a server's config so that the handshake waits for a free slot before doing any cryptography. The
+// handshake fails if ctx is done first.
 func (g *Gate) Guard(ctx context.Context, config *tls.Config) {
 	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		select {

@@ -11,45 +11,45 @@ import (
 	"time"
 )
 
-// checkEvery is how often a handshake looks whether files have changed, and warnEvery how
-// often a certificate that ends soon is spoken of.
+// reloadCheckInterval is the minimum time between checks for changed files. A certificate that expires within
+// expiryWarningPeriod causes one warning per expiryWarningInterval.
 const (
 	checkEvery = time.Second
 	warnEvery  = 24 * time.Hour
 	soon       = 30 * 24 * time.Hour
 )
 
-// Files are PEM files.
+// Files holds the paths of the PEM files that a Reloader reads.
 type Files struct {
-	// CA holds the authorities that others' certificates must be signed by; empty: others
-	// show none.
+	// CA holds the authorities that must have signed the certificates of peers. If it is empty, peers are not asked
+	// for certificates.
 	CA string
-	// Certificate is the own one, behind it those between it and its authority. Key is
-	// its key.
+	// Certificate holds this side's certificate, followed by any intermediate certificates. Key holds its private
+	// key.
 	Certificate, Key string
 }
 
-// Keeper has a certificate, which is read again when its files change. It is safe for use
-// from several goroutines.
+// Reloader provides TLS configurations from certificate files, and reloads the files when they change. It is safe
+// for concurrent use.
 type Keeper struct {
 	files Files
 	log   *slog.Logger
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	now     *loaded
-	looked  time.Time // when the files were looked at
-	refused string    // the state of files that could not be read: not to be spoken of twice
+	looked  time.Time // when the files were last checked for changes
+	refused string    // of the files that last failed to load, to log the error only once
 	warned  time.Time
 }
 
-// loaded is what the files held.
+// certBundle is the parsed content of the certificate files.
 type loaded struct {
 	own   tls.Certificate
 	roots *x509.CertPool
-	state string // of the files, when they were read
+	state string // Files.fingerprint at the time of loading
 }
 
-// Load reads certificates. A nil logger discards.
+// Load reads the certificate files and returns a Reloader for them. A nil logger discards log output.
 func Load(files Files, logger *slog.Logger) (*Keeper, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
@@ -72,7 +72,7 @@ func (f Files) list() []string {
 	return list
 }
 
-// state tells whether files have changed.
+// fingerprint returns a string built from the files' sizes and modification times, for detecting changes.
 func (f Files) state() (string, error) {
 	state := ""
 	for _, name := range f.list() {
@@ -108,8 +108,8 @@ func (k *Keeper) read() (*loaded, error) {
 	return l, nil
 }
 
-// current returns what is in force. Files that have changed and cannot be read are spoken
-// of, and what was there stays.
+// current returns the active certificates, after reloading them if the files have changed. If the changed files
+// cannot be loaded, it logs the error and keeps the previous certificates.
 func (k *Keeper) current() *loaded {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -120,26 +120,26 @@ func (k *Keeper) current() *loaded {
 	if state, err := k.files.state(); err == nil && state != k.now.state {
 		if now, err := k.read(); err == nil {
 			k.now, k.warned = now, time.Time{}
-			k.log.Info("certificate was read again", "file", k.files.Certificate, "until", now.own.Leaf.NotAfter)
-		} else if state != k.refused { // it may be half of a change, so it is tried again
+			k.log.Info("reloaded certificate", "file", k.files.Certificate, "until", now.own.Leaf.NotAfter)
+		} else if state != k.refused { // log once but keep retrying: the update may be incomplete
 			k.refused = state
-			k.log.Error("a changed certificate is not taken; the one before stays", "error", err)
+			k.log.Error("could not reload certificate; keeping the previous one", "error", err)
 		}
 	}
 	k.warn()
 	return k.now
 }
 
-// warn speaks of a certificate that ends soon. mu is held, or nobody else has k.
+// warnIfExpiring logs a warning if the certificate expires soon. k.mu must be held, unless k is not shared yet.
 func (k *Keeper) warn() {
 	if until := k.now.own.Leaf.NotAfter; time.Until(until) < soon && time.Since(k.warned) > warnEvery {
 		k.warned = time.Now()
-		k.log.Warn("certificate ends soon", "file", k.files.Certificate, "until", until)
+		k.log.Warn("certificate expires soon", "file", k.files.Certificate, "until", until)
 	}
 }
 
-// Server makes the configuration of a side that is called, for a new connection. Certificates
-// of callers are asked for and checked as clients says, where there is an authority.
+// ServerConfig returns the server-side TLS configuration for a new connection. If a CA is configured, clients
+// determines whether client certificates are requested and verified.
 func (k *Keeper) Server(clients tls.ClientAuthType) *tls.Config {
 	now := k.current()
 	c := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{now.own}}
@@ -149,15 +149,16 @@ func (k *Keeper) Server(clients tls.ClientAuthType) *tls.Config {
 	return c
 }
 
-// Peer makes the configuration of either side of a new connection between two that are equals:
-// both show a certificate of the same authority that is good for a server and for a client.
-// That of a user is not. Whose it is remains to be looked at, in PeerCertificates.
+// PeerConfig returns the TLS configuration for either end of a new connection between nodes. Both ends must present
+// a certificate from the same CA that is valid for both server and client authentication, which excludes user
+// certificates. The caller must still check the peer's identity in PeerCertificates.
 func (k *Keeper) Peer() *tls.Config {
 	now := k.current()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{now.own}, SessionTicketsDisabled: true,
 		ClientAuth: tls.RequireAnyClientCert,
-		// The library would look for a host's name. verifyPeer checks the rest, and more.
+		// The default verification would require a host name. verifyPeer checks the chain and the key usages
+		// instead.
 		InsecureSkipVerify: true,
 		VerifyConnection:   now.verifyPeer,
 	}
@@ -165,7 +166,7 @@ func (k *Keeper) Peer() *tls.Config {
 
 func (l *loaded) verifyPeer(s tls.ConnectionState) error {
 	if l.roots == nil || len(s.PeerCertificates) == 0 {
-		return errors.New("there is no certificate, or no authority to check it by")
+		return errors.New("peer presented no certificate, or no CA is configured to verify it")
 	}
 	between := x509.NewCertPool()
 	for _, c := range s.PeerCertificates[1:] {

@@ -11,14 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// ErrMalformed is in the chain of every error of this package's decoders: the
-// bytes are not what the encoder of this version, or an older one, writes.
+// ErrMalformed is wrapped by every decoding error in this package. It means that the input was not written by the
+// encoder of this version or of an older one.
 var ErrMalformed = errors.New("malformed command encoding")
 
-// How the encodings grow: fields and kinds are added at the end, never changed
-// or removed. A decoder that finds the end of the input where a later field
-// would begin leaves that field zero; it refuses bytes that it does not know,
-// because a replica that ignores what another one executes would diverge.
+// Encodings evolve by appending fields and kinds. Existing ones are never changed or removed. If the input ends
+// where a newer field would start, the decoder leaves that field zero. The decoder rejects bytes that it does not
+// understand, because a replica would diverge if it ignored something that other replicas execute.
 
 func appendUint(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 
@@ -27,7 +26,7 @@ func appendString[S ~string | ~[]byte](dst []byte, s S) []byte {
 	return append(dst, s...)
 }
 
-// appendBytes tells nil from empty.
+// appendBytes encodes b so that the decoder can distinguish nil from empty.
 func appendBytes(dst, b []byte) []byte {
 	if b == nil {
 		return append(dst, 0)
@@ -43,12 +42,12 @@ func appendBool(dst []byte, b bool) []byte {
 	return append(dst, 0)
 }
 
-// reader takes an encoding apart. After the first error it returns zero values;
-// err tells at the end.
+// reader decodes values from a buffer. After the first error its methods return zero values, so callers only need
+// to check the result of done.
 type reader struct {
 	b   []byte
 	err error
-	d   *Decoder // whose memory is used; nil: new memory
+	d   *Decoder // supplies reusable memory; if nil, memory is allocated
 }
 
 func (r *reader) fail(what string) {
@@ -58,10 +57,10 @@ func (r *reader) fail(what string) {
 	r.b = nil
 }
 
-// done returns the first error; bytes that are left over are one.
+// done returns the first decoding error. Unread input also counts as an error.
 func (r *reader) done() error {
 	if r.err == nil && len(r.b) > 0 {
-		r.fail("bytes of an unknown version are left over")
+		r.fail("unexpected trailing bytes, possibly from a newer version")
 	}
 	return r.err
 }
@@ -108,7 +107,7 @@ func (r *reader) uint32() uint32 {
 	return uint32(v)
 }
 
-// int reads a number that is an index or a count held in an int.
+// int reads a non-negative index or count that fits in 31 bits.
 func (r *reader) int() int {
 	v := r.uint()
 	if v > 1<<31-1 {
@@ -128,18 +127,18 @@ func (r *reader) varint() int64 {
 	return v
 }
 
-// count reads the number of elements that follow, each of at least size bytes,
-// so that no more memory is taken than the input can fill.
+// count reads the length of a list whose elements each take at least size bytes. It fails if the remaining input is
+// too short for them, so corrupt input cannot cause a huge allocation.
 func (r *reader) count(size int) int {
 	v := r.uint()
 	if v > uint64(len(r.b)/size) {
-		r.fail("more elements than bytes")
+		r.fail("element count exceeds input length")
 		return 0
 	}
 	return int(v)
 }
 
-// take returns the next n bytes; they belong to the input.
+// take returns the next n bytes. The result aliases the input.
 func (r *reader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {
 		r.fail("too short")
@@ -152,7 +151,8 @@ func (r *reader) take(n uint64) []byte {
 
 func (r *reader) string() string { return string(r.take(r.uint())) }
 
-// name is string of what is one of few: a node, a time zone.
+// internedString reads a string that has few distinct values, such as a node ID or a time zone. It reuses the
+// Decoder's copy if there is one.
 func (r *reader) name() string { return r.d.name(r.take(r.uint())) }
 
 // bytes is the inverse of appendBytes.
@@ -168,7 +168,7 @@ func (r *reader) bytes() []byte {
 	return v
 }
 
-// targetBytes is about what a target takes beside its id and its row.
+// targetBytes is the approximate encoded size of a Target, excluding its ID and row.
 const targetBytes = 16
 
 func appendTargets(dst []byte, targets []Target) []byte {
@@ -184,13 +184,13 @@ func appendTargets(dst []byte, targets []Target) []byte {
 	return dst
 }
 
-// Bits of the flags of a target. Append only.
+// Flag bits of an encoded Target. Only append new ones.
 const (
 	targetArriving byte = 1 << iota
 	targetUnsure
 )
 
-// flag is a bit where it is set, or 0.
+// flag returns bit if set is true, and 0 otherwise.
 func flag(set bool, bit byte) byte {
 	if set {
 		return bit
@@ -205,7 +205,7 @@ func appendTarget(dst []byte, t *Target) []byte {
 	return appendBytes(append(dst, flags), t.Row)
 }
 
-// targets reads targets, in the memory of into where there is room.
+// targets reads a list of targets, reusing the memory of into if it is large enough.
 func (r *reader) targets(into []Target) []Target {
 	n := r.count(4)
 	if n == 0 {
@@ -218,7 +218,8 @@ func (r *reader) targets(into []Target) []Target {
 	return targets
 }
 
-// room returns n elements to be written over, in the memory of s where that is enough.
+// reuseSlice returns a slice of length n, reusing the memory of s if it is large enough. The caller must overwrite
+// all elements.
 func room[T any](s []T, n int) []T {
 	if n > cap(s) {
 		return make([]T, n)
@@ -231,7 +232,7 @@ func (r *reader) target(t *Target) {
 	t.Version = object.LocationVersion(r.uint())
 	flags := r.byte()
 	if flags > targetArriving|targetUnsure {
-		r.fail("unknown flags of a target")
+		r.fail("unknown target flags")
 	}
 	t.Arriving, t.Unsure = flags&targetArriving != 0, flags&targetUnsure != 0
 	t.Row = r.bytes()
@@ -258,14 +259,14 @@ func (r *reader) spans() []Span {
 	return spans
 }
 
-// appendContext encodes a Context. Where stop, which may be nil, has failed, what it returns means nothing.
+// appendContext encodes an EvalContext. stop may be nil. If stop reports an error, the result is invalid.
 func appendContext(stop turns.Stopper, dst []byte, c *Context) []byte {
 	dst, _ = datum.AppendTupleLong(stop, dst, c.Params)
 	dst = appendString(dst, c.Format)
 	return appendUint(dst, c.Seed)
 }
 
-// context reads a Context, with Params in the memory of params where there is room.
+// context reads an EvalContext, reusing the memory of params if it is large enough.
 func (r *reader) context(params []datum.Datum) Context {
 	var c Context
 	if n := r.count(1); n > 0 {
@@ -327,8 +328,8 @@ func (r *reader) revisions() []object.Revision {
 	return revisions
 }
 
-// nest puts the length of what was appended behind start in front of it, so that
-// it may grow at its end.
+// prefixLength inserts the length of dst[start:] at offset start. The length prefix allows later versions to append
+// fields to the nested message.
 func nest(dst []byte, start int) []byte {
 	var head [binary.MaxVarintLen64]byte
 	n := len(dst) - start
@@ -339,11 +340,11 @@ func nest(dst []byte, start int) []byte {
 	return dst
 }
 
-// nested returns a reader of what nest has closed. Its done is the caller's to
-// pass on with within.
+// nested returns a reader for a message that was framed by prefixLength. The caller must pass that reader to
+// closeNested when it has finished.
 func (r *reader) nested() reader { return reader{b: r.take(r.uint()), d: r.d} }
 
-// within ends a nested reader.
+// closeNested finishes a nested reader and propagates its error to r.
 func (r *reader) within(inner *reader) {
 	if err := inner.done(); err != nil && r.err == nil {
 		r.err, r.b = err, nil

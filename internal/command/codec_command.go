@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Kinds of bodies in logs and on the wire. Append only.
+// Type tags of command bodies. They are stored in logs and sent between nodes, so only append new ones.
 const (
 	kindWrite byte = iota + 1
 	kindDepart
@@ -22,18 +22,18 @@ const (
 	kindPrepare
 	kindConclude
 	kindResolve
-	_ // was a session's lock
+	_ // retired; was used for session locks
 	kindWithdraw
-	kindArrived      // a Settle with Arrived
-	kindConcludeSome // a Conclude with Objects, which come first
+	kindArrived      // CleanUpMove with Arrived set
+	kindConcludeSome // Finalize with Objects, which is encoded first
 	kindWithdrawWaiting
-	kindDepartGroups // a Depart with Spans, which come last
+	kindDepartGroups // Depart with Spans, which is encoded last
 	kindBuildIndex
-	kindDepartRows  // a Depart with Rows; Spans and these come last
-	kindDepartCopy  // the same with CopyOnly
-	kindArriveSpans // an Arrive with Spans, which come first
+	kindDepartRows  // Depart with Rows; Spans and Rows are encoded last
+	kindDepartCopy  // like kindDepartRows, with CopyOnly set
+	kindArriveSpans // Arrive with Spans, which is encoded first
 	kindDiscard
-	kindDepartLocked // a Depart with Locked, which come first, and its own kind behind them
+	kindDepartLocked // Depart.Locked, followed by a Depart with its own tag
 )
 
 // AppendCommand encodes a command.
@@ -42,13 +42,14 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	return AppendBody(dst, c.Body)
 }
 
-// AppendHeader encodes the part of a command that precedes its body: what is
-// different when the same body is sent as another command.
+// AppendHeader encodes the part of a command that precedes its body. Only this part changes when the same body is
+// resent as a new command.
 func AppendHeader(dst []byte, id object.CommandID, acknowledged uint64) []byte {
 	return appendUint(appendCommandID(dst, id), acknowledged)
 }
 
-// WithBody is an encoded command with another body: the same one to who remembers outcomes.
+// WithBody returns a copy of an encoded command with its body replaced. The command ID is unchanged, so
+// deduplication treats both as the same command.
 func WithBody(encoded []byte, body Body) []byte {
 	r := reader{b: encoded}
 	r.header()
@@ -62,8 +63,7 @@ func appendCommandID(dst []byte, id object.CommandID) []byte {
 	return appendUint(dst, id.Sequence)
 }
 
-// DecodeCommand is the inverse of AppendCommand. Rows and programs of the
-// command belong to b.
+// DecodeCommand is the inverse of AppendCommand. Rows and pushed-down expressions in the result alias b.
 func DecodeCommand(b []byte) (*Command, error) { return decodeCommand(reader{b: b}, new(Command)) }
 
 func decodeCommand(r reader, c *Command) (*Command, error) {
@@ -83,7 +83,7 @@ func (r *reader) commandID() object.CommandID {
 	return object.CommandID{Node: object.NodeID(r.name()), Incarnation: r.uint(), Sequence: r.uint()}
 }
 
-// AppendBody encodes what a command does.
+// AppendBody encodes the body of a command.
 func AppendBody(dst []byte, body Body) []byte {
 	switch b := body.(type) {
 	case *Write:
@@ -164,11 +164,10 @@ func AppendBody(dst []byte, body Body) []byte {
 		}
 		return appendCommandID(append(dst, kindWithdraw), b.Command)
 	}
-	return append(dst, 0) // no kind: every decoder refuses it
+	return append(dst, 0) // an invalid tag, which every decoder rejects
 }
 
-// DecodeBody is the inverse of AppendBody. Rows and programs of the body belong
-// to b.
+// DecodeBody is the inverse of AppendBody. Rows and pushed-down expressions in the result alias b.
 func DecodeBody(b []byte) (Body, error) {
 	r := reader{b: b}
 	body := r.body()
@@ -296,8 +295,8 @@ func (r *reader) arrivals() []Arrival {
 	return objects
 }
 
-// appendArrivalRevisions writes the revisions, which came later than the rows,
-// behind all of these; nothing where there are none.
+// appendArrivalRevisions encodes the revisions of the objects, or nothing if all are zero. They follow all of the
+// rows because they were added to the format later.
 func appendArrivalRevisions(dst []byte, objects []Arrival) []byte {
 	if !slices.ContainsFunc(objects, func(a Arrival) bool { return a.Revision != 0 }) {
 		return dst
@@ -308,7 +307,7 @@ func appendArrivalRevisions(dst []byte, objects []Arrival) []byte {
 	return dst
 }
 
-// writeHome is Write.Home, beside the byte's OnConflict.
+// writeHome is the bit that encodes Write.Home. It shares a byte with Write.Conflict.
 const writeHome = 0x80
 
 func appendWrite(stop turns.Stopper, dst []byte, w *Write) []byte {
@@ -350,11 +349,11 @@ func (r *reader) write() *Write {
 	return w
 }
 
-// AppendTable encodes a table's descriptor, length first.
+// AppendTable encodes a table descriptor with a length prefix.
 func AppendTable(dst []byte, t *catalog.Table) []byte {
 	text, err := json.Marshal(t)
 	if err != nil || t == nil {
-		text = nil // the decoder refuses it
+		text = nil // the decoder rejects an empty descriptor
 	}
 	return appendString(dst, text)
 }

@@ -23,7 +23,7 @@ func (r *reader) lockRequest() *LockRequest {
 		r.fail("unknown kind of lock")
 	}
 	if l.Owner.IsZero() {
-		r.fail("a lock of no transaction")
+		r.fail("lock request has no transaction ID")
 	}
 	l.IDs, l.Spans = r.ids(), r.spans()
 	return l
@@ -59,14 +59,14 @@ func (r *reader) rowLocks() []RowLocks {
 	return list
 }
 
-// AppendLockAnswer encodes a LockAnswer.
+// AppendLockResponse encodes a LockResponse.
 func AppendLockAnswer(dst []byte, a *LockAnswer) []byte {
 	dst = append(dst, answerFlags(nil, a.Err))
 	dst = appendError(dst, a.Err)
 	return appendGrant(appendIndexes(dst, a.Skipped), a.Grant)
 }
 
-// DecodeLockAnswer is the inverse of AppendLockAnswer.
+// DecodeLockResponse is the inverse of AppendLockResponse.
 func DecodeLockAnswer(b []byte) (*LockAnswer, error) {
 	r := reader{b: b}
 	a := new(LockAnswer)

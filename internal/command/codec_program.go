@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Parts of an encoded Program, each once for each element it describes, in
-// this order. They are in logs: append only.
+// Tags of the parts of an encoded PushdownExpr. Parts appear in this order, and the tag is repeated for each
+// element of a list. The values are stored in logs, so only append new ones.
 const (
 	partFilter byte = iota + 1
 	partSet
@@ -33,11 +33,11 @@ const (
 	orderNullsFirst
 )
 
-// EncodeProgram encodes a program. An empty program, and nil, are no bytes.
-// Equal programs have equal encodings.
+// EncodePushdownExpr encodes p. A nil or empty p encodes to zero bytes. Equal values have equal encodings.
 func EncodeProgram(p *Program) []byte { return EncodeProgramWithin(context.Background(), p) }
 
-// EncodeProgramWithin is EncodeProgram for what may be large. Where ctx has ended, what it returns means nothing.
+// EncodePushdownExprContext is a cancellable EncodePushdownExpr for large inputs. If ctx is done, the result is
+// invalid.
 func EncodeProgramWithin(ctx context.Context, p *Program) (dst []byte) {
 	if p == nil {
 		return dst
@@ -91,21 +91,21 @@ func EncodeProgramWithin(ctx context.Context, p *Program) (dst []byte) {
 	return dst
 }
 
-// DecodeProgram is the inverse of EncodeProgram. The program keeps nothing of b.
+// DecodePushdownExpr is the inverse of EncodePushdownExpr. The result does not alias b.
 func DecodeProgram(b []byte) (*Program, error) {
 	p, _, err := DecodeProgramWithin(context.Background(), b)
 	return p, err
 }
 
-// DecodeProgramWithin is DecodeProgram for what may be large: it fails soon after ctx has ended. size is about that of all its
-// expressions (expr.Size).
+// DecodePushdownExprContext is a cancellable DecodePushdownExpr for large inputs. It fails soon after ctx is done.
+// size is the approximate total expr.Size of the decoded expressions.
 func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, err error) {
 	r := programReader{reader: reader{b: b}, ctx: ctx}
 	p = new(Program)
 	for last := byte(0); r.more() && r.err == nil; {
 		part := r.byte()
 		if part < last {
-			r.fail("parts of a program are out of order")
+			r.fail("parts of pushed-down expression are out of order")
 			break
 		}
 		last = part
@@ -121,7 +121,7 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, e
 		case partGroupBy:
 			p.GroupBy = append(p.GroupBy, r.expr())
 		case partAggregate:
-			const nodeBytes = 4 // encoded, at least
+			const nodeBytes = 4 // minimum encoded size of an expression node
 			left := len(r.b)
 			p.Aggregates = append(p.Aggregates, r.aggregate())
 			r.size += (left - len(r.b)) / nodeBytes
@@ -152,7 +152,7 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, e
 		case partJoin:
 			p.Joins = append(p.Joins, r.join())
 		default:
-			r.fail("unknown part of a program")
+			r.fail("unknown part of pushed-down expression")
 		}
 	}
 	if err := r.done(); err != nil {
@@ -162,18 +162,18 @@ func DecodeProgramWithin(ctx context.Context, b []byte) (p *Program, size int, e
 }
 
 func appendExpr(ctx context.Context, dst []byte, e expr.Expr) []byte {
-	const nodeBytes = 12 // encoded, about
+	const nodeBytes = 12 // typical encoded size of an expression node
 	if ctx.Err() != nil {
 		return dst
 	}
 	return appendString(dst, expr.AppendWithin(ctx, make([]byte, 0, nodeBytes*expr.Size(e)), e))
 }
 
-// programReader reads a program.
+// pushdownReader decodes a PushdownExpr.
 type programReader struct {
 	reader
 	ctx  context.Context
-	size int // of the expressions so far
+	size int // total expr.Size of the expressions read so far
 }
 
 func (r *programReader) expr() expr.Expr {
@@ -201,7 +201,7 @@ func (r *programReader) aggregate() *expr.Aggregate {
 		return nil
 	}
 	if len(rest) > 0 {
-		r.fail("aggregate: bytes are left over")
+		r.fail("aggregate: unexpected trailing bytes")
 		return nil
 	}
 	return a

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Bits of the flags of a read. Append only.
+// Flag bits of an encoded Read. Only append new ones.
 const (
 	readReverse byte = 1 << iota
 	readHome
@@ -15,7 +15,7 @@ const (
 	readCheckIndexes
 )
 
-// AppendRead encodes a read. Where stop, which may be nil, has failed, what it returns means nothing.
+// AppendRead encodes a Read. stop may be nil. If stop reports an error, the result is invalid.
 func AppendRead(stop turns.Stopper, dst []byte, q *Read) []byte {
 	dst = appendUint(dst, uint64(q.Table))
 	dst = appendUint(dst, uint64(q.Schema))
@@ -37,7 +37,7 @@ func AppendRead(stop turns.Stopper, dst []byte, q *Read) []byte {
 	return dst
 }
 
-// DecodeRead is the inverse of AppendRead. The program belongs to b.
+// DecodeRead is the inverse of AppendRead. The pushed-down expression in the result aliases b.
 func DecodeRead(b []byte) (*Read, error) {
 	r := reader{b: b}
 	q := &Read{
@@ -48,7 +48,7 @@ func DecodeRead(b []byte) (*Read, error) {
 	}
 	flags := r.byte()
 	if flags > readReverse|readHome|readLookup|readCheckIndexes {
-		r.fail("unknown flags of a read")
+		r.fail("unknown read flags")
 	}
 	q.Reverse, q.Home, q.CheckIndexes = flags&readReverse != 0, flags&readHome != 0, flags&readCheckIndexes != 0
 	q.Program = r.take(r.uint())
@@ -78,7 +78,7 @@ func appendLookup(dst []byte, l *Lookup) []byte {
 	return dst
 }
 
-// Bits of the flags of a look-up. On the wire: append only.
+// Flag bits of an encoded IndexLookup. Only append new ones.
 const (
 	lookupReverse byte = 1 << iota
 	lookupNulls
@@ -93,12 +93,12 @@ func (r *reader) lookup() *Lookup {
 		l.Nulls = object.ID(r.string())
 	}
 	if flags > lookupReverse|lookupNulls|lookupExact {
-		r.fail("flags of a look-up")
+		r.fail("unknown index lookup flags")
 	}
 	return l
 }
 
-// AppendChunk encodes a chunk.
+// AppendChunk encodes a ReadChunk.
 func AppendChunk(dst []byte, c *Chunk) []byte {
 	dst = append(dst, answerFlags(c.Refusal, c.Err))
 	dst = appendRefusal(dst, c.Refusal)
@@ -120,7 +120,7 @@ func AppendChunk(dst []byte, c *Chunk) []byte {
 	return dst
 }
 
-// DecodeChunk is the inverse of AppendChunk. The rows belong to b.
+// DecodeChunk is the inverse of AppendChunk. Rows in the result alias b.
 func DecodeChunk(b []byte) (*Chunk, error) {
 	r := reader{b: b}
 	c := new(Chunk)

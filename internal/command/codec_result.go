@@ -10,35 +10,36 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Kinds of outcomes. They are in states and on the wire: append only.
+// Type tags of command outcomes. They are stored in partition state and sent between nodes, so only append new
+// ones.
 const (
 	outcomeResult byte = iota + 1
 	outcomeDeparted
 	outcomeVote
 	outcomeConcluded
 	outcomeResolution
-	_ // was the answer to a session's lock
+	_ // retired; was used for session locks
 	outcomeAssigned
 )
 
-// Bits of the first byte of an answer. Append only.
+// Flag bits in the first byte of a response. Only append new ones.
 const (
 	answerRefused byte = 1 << iota
 	answerFailed
 )
 
-// Bits of the first byte of a departure. Append only.
+// Flag bits in the first byte of a DepartedObject. Only append new ones.
 const (
 	departureGone byte = 1 << iota
 	departureDeferred
-	departureCopy // times the CopyState
+	departureCopy // lowest bit of the CopyState
 
 	departureLocked byte = 0x80
 )
 
-// AppendOutcome encodes the answer to a command: a *Departed for a Depart, a *Vote
-// for a Prepare, a *Concluded for a Conclude, a *Resolution for a Resolve, an *Assigned
-// for the oracle's part, and a *Result for everything else.
+// AppendOutcome encodes the outcome of a command. The outcome is a *DepartResult for a Depart, a *Vote for a
+// Prepare, a *FinalizeResult for a Finalize, a *ResolveResult for a Resolve, an *AssignResult for the oracle's part
+// of a single-entry commit, and a *Result for everything else.
 func AppendOutcome(dst []byte, outcome any) []byte {
 	switch o := outcome.(type) {
 	case *Result:
@@ -54,10 +55,10 @@ func AppendOutcome(dst []byte, outcome any) []byte {
 	case *Assigned:
 		return appendUint(append(dst, outcomeAssigned), uint64(o.Version))
 	}
-	return append(dst, 0) // no kind: every decoder refuses it
+	return append(dst, 0) // an invalid tag, which every decoder rejects
 }
 
-// DecodeOutcome is the inverse of AppendOutcome. Rows belong to b.
+// DecodeOutcome is the inverse of AppendOutcome. Rows in the result alias b.
 func DecodeOutcome(b []byte) (any, error) {
 	if len(b) > 0 {
 		switch b[0] {
@@ -110,7 +111,7 @@ func AppendResult(dst []byte, res *Result) []byte {
 	return dst
 }
 
-// DecodeResult is the inverse of AppendResult. The rows belong to b.
+// DecodeResult is the inverse of AppendResult. Rows in the result alias b.
 func DecodeResult(b []byte) (*Result, error) {
 	r := reader{b: b}
 	res := new(Result)
@@ -127,7 +128,7 @@ func DecodeResult(b []byte) (*Result, error) {
 	return res, nil
 }
 
-// AppendDeparted encodes the answer to a Depart.
+// AppendDepartResult encodes the response to a Depart.
 func AppendDeparted(dst []byte, d *Departed) []byte {
 	dst = append(dst, answerFlags(d.Refusal, nil))
 	dst = appendRefusal(dst, d.Refusal)
@@ -136,8 +137,8 @@ func AppendDeparted(dst []byte, d *Departed) []byte {
 		dst = append(dst, departureFlags(&d.Objects[i]))
 		dst = appendBytes(dst, d.Objects[i].Row)
 	}
-	// The revisions came later than the rows. They are behind all of these; nothing
-	// where there are none.
+	// The revisions follow all of the rows because they were added to the format later. They are omitted if all are
+	// zero and no Members follow.
 	if len(d.Members) > 0 || slices.ContainsFunc(d.Objects, func(o Departure) bool { return o.Revision != 0 }) {
 		for i := range d.Objects {
 			dst = appendUint(dst, uint64(d.Objects[i].Revision))
@@ -152,7 +153,7 @@ func AppendDeparted(dst []byte, d *Departed) []byte {
 	return dst
 }
 
-// DecodeDeparted is the inverse of AppendDeparted. The rows belong to b.
+// DecodeDepartResult is the inverse of AppendDepartResult. Rows in the result alias b.
 func DecodeDeparted(b []byte) (*Departed, error) {
 	r := reader{b: b}
 	d := new(Departed)
@@ -200,11 +201,11 @@ func answerFlags(refusal *Refusal, err *pgerror.Error) byte {
 	return flags
 }
 
-// answer reads what appendRefusal and appendError wrote.
+// responseStatus reads the flags, the Rejection and the error that start a response.
 func (r *reader) answer() (refusal *Refusal, failure *pgerror.Error) {
 	flags := r.byte()
 	if flags > answerRefused|answerFailed {
-		r.fail("unknown kind of answer")
+		r.fail("unknown response flags")
 		return nil, nil
 	}
 	if flags&answerRefused != 0 {
@@ -213,7 +214,7 @@ func (r *reader) answer() (refusal *Refusal, failure *pgerror.Error) {
 	if flags&answerFailed != 0 {
 		failure = new(pgerror.Error)
 		if err := format.Unmarshal(r.take(r.uint()), failure); err != nil {
-			r.fail("error of a statement: " + err.Error())
+			r.fail("statement error: " + err.Error())
 		}
 	}
 	return refusal, failure
@@ -253,13 +254,13 @@ func appendError(dst []byte, e *pgerror.Error) []byte {
 	}
 	text, err := json.Marshal(e)
 	if err != nil {
-		text = nil // the decoder refuses it; a struct of strings always marshals
+		text = nil // unreachable for a struct of strings; the decoder would reject it
 	}
 	return appendString(dst, text)
 }
 
 func appendRows(dst []byte, rows [][]byte) []byte {
-	size := 32 // and what follows them, as a rule
+	size := 32 // usually enough for the fields after the rows
 	for _, row := range rows {
 		size += 2 + len(row)
 	}

@@ -59,7 +59,7 @@ func (r *reader) partitions(into []object.PartitionID) []object.PartitionID {
 	return list
 }
 
-// Bits of the flags of a Prepare. Append only.
+// Flag bits of an encoded Prepare. Only append new ones.
 const (
 	prepareWaits byte = 1 << iota
 	prepareMore
@@ -71,7 +71,7 @@ const (
 	prepareRelies
 )
 
-// Bits of the flags of an Evaluated. Append only.
+// Flag bits of an encoded LeaderEvaluation. Only append new ones.
 const (
 	evaluatedLarge byte = 1 << iota
 	evaluatedExclusive
@@ -112,7 +112,7 @@ func appendEvaluated(dst []byte, e *Evaluated) []byte {
 func (r *reader) evaluated() *Evaluated {
 	flags := r.byte()
 	if flags > evaluatedLarge|evaluatedExclusive|evaluatedSingle|evaluatedCompared {
-		r.fail("unknown flags of an evaluated command")
+		r.fail("unknown leader evaluation flags")
 	}
 	return &Evaluated{
 		Large: flags&evaluatedLarge != 0, Exclusive: flags&evaluatedExclusive != 0, Single: flags&evaluatedSingle != 0,
@@ -148,16 +148,16 @@ func (r *reader) prepare() *Prepare {
 	}
 	if flags&prepareRelies != 0 {
 		if p.Relied = r.rowLocks(); len(p.Relied) == 0 || p.Owner.IsZero() {
-			r.fail("a prepare relies on no locks")
+			r.fail("lock-dependent prepare has no locks or no lock owner")
 		}
 	}
 	if single := p.Evaluated != nil && p.Evaluated.Single; p.Transaction.IsZero() != single || len(p.Participants) == 0 {
-		r.fail("a prepare of no transaction")
+		r.fail("prepare has an invalid transaction ID or no participants")
 	}
 	return p
 }
 
-// appendPart encodes a part, length first.
+// appendPart encodes a TransactionPart with a length prefix.
 func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
 	start := len(dst)
 	dst = appendUint(dst, uint64(len(p.Tables)))
@@ -172,7 +172,7 @@ func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
 		dst = appendString(dst, g.Program)
 		dst = appendContext(stop, dst, &g.Context)
 		print := g.Print
-		if g.Home { // there is no negative count otherwise
+		if g.Home { // Home is encoded as a negative count
 			print.Count = ^print.Count
 		}
 		dst = appendPrint(dst, print)
@@ -191,7 +191,7 @@ func appendPart(stop turns.Stopper, dst []byte, p *Part) []byte {
 	return nest(dst, start)
 }
 
-// part reads a part, in the memory of was where there is room.
+// part reads a TransactionPart into p, reusing the slices of was if they are large enough.
 func (r *reader) part(p *Part, was Part) {
 	in := r.nested()
 	if n := in.count(2); n > 0 {
@@ -223,7 +223,7 @@ func (r *reader) part(p *Part, was Part) {
 	for in.more() {
 		i := in.uint()
 		if i >= uint64(len(p.Ranges)) {
-			in.fail("an index look-up of no range")
+			in.fail("index lookup refers to a nonexistent range")
 			break
 		}
 		p.Ranges[i].Lookup = in.lookup()
@@ -231,10 +231,10 @@ func (r *reader) part(p *Part, was Part) {
 	r.within(&in)
 }
 
-// effectUsed is the bit of an effect's kind that says that its Used follows.
+// effectUsed is the bit in an Effect's encoded kind that indicates that its UsedColumns follows.
 const effectUsed = 0x80
 
-// maxUsedWords bounds the set of columns of a Used.
+// maxUsedWords is the maximum length of the column bitmap in a UsedColumns, in words.
 const maxUsedWords = 1 << 8
 
 func appendUsed(dst []byte, u Used) []byte {
@@ -252,14 +252,15 @@ func (r *reader) used() (u Used) {
 		r.fail("too many columns")
 		return u
 	}
-	u.Columns = make(datum.Columns, n) // nil would be all
+	u.Columns = make(datum.Columns, n) // must not be nil, which would mean all columns
 	for i := range u.Columns {
 		u.Columns[i] = r.uint()
 	}
 	return u
 }
 
-// manyEffects get their room at once: append would copy them five times.
+// manyEffects is the number of effects above which the buffer is grown in advance. Otherwise append would copy the
+// data about five times.
 const manyEffects = 64
 
 func appendEffects(dst []byte, list []Effect) []byte {
@@ -302,7 +303,7 @@ func (r *reader) effects(into []Effect) []Effect {
 		list[i].Revision = object.Revision(r.uint())
 		if kind&effectUsed != 0 {
 			if list[i].Used = r.used(); list[i].Used.Sum == 0 || list[i].Kind != EffectNone {
-				r.fail("an effect that has used nothing")
+				r.fail("effect has invalid used columns")
 			}
 		}
 	}

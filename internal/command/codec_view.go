@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Bits of the flags of a view. Append only.
+// Flag bits of an encoded StateView. Only append new ones.
 const (
 	viewTracks byte = 1 << iota
 	viewChecks
@@ -17,7 +17,7 @@ func (v *View) isZero() bool {
 	return v.Pin == Pin{} && len(v.Include) == 0 && len(v.Outgoing) == 0 && len(v.Overlay) == 0 && !v.Track && v.Checks == nil && v.Lock == nil && v.Since == Since{}
 }
 
-// appendView encodes a view, length first.
+// appendView encodes a StateView with a length prefix.
 func appendView(stop turns.Stopper, dst []byte, v *View) []byte {
 	start := len(dst)
 	flags := flag(v.Track, viewTracks) | flag(v.Checks != nil, viewChecks) | flag(v.Lock != nil, viewLocks) |
@@ -51,7 +51,7 @@ func (r *reader) view(v *View) {
 	in := r.nested()
 	flags := in.byte()
 	if flags > viewTracks|viewChecks|viewLocks|viewSince {
-		in.fail("unknown flags of a view")
+		in.fail("unknown state view flags")
 	}
 	v.Track = flags&viewTracks != 0
 	v.Pin = in.pin()
@@ -99,12 +99,13 @@ func (r *reader) changes() Changes {
 	return Changes{Index: r.uint(), All: r.bool(), Objects: r.ids()}
 }
 
-// AppendValidate encodes a Validate; for stop see AppendRead.
+// AppendValidateRequest encodes a ValidateRequest. stop is used as in AppendRead.
 func AppendValidate(stop turns.Stopper, dst []byte, v *Validate) []byte {
 	return appendPart(stop, appendSince(dst, v.Since), &v.Part)
 }
 
-// DecodeValidate is the inverse of AppendValidate. Rows and programs belong to b.
+// DecodeValidateRequest is the inverse of AppendValidateRequest. Rows and pushed-down expressions in the result
+// alias b.
 func DecodeValidate(b []byte) (*Validate, error) {
 	r := reader{b: b}
 	v := &Validate{Since: r.since()}
@@ -115,12 +116,12 @@ func DecodeValidate(b []byte) (*Validate, error) {
 	return v, nil
 }
 
-// AppendValidation encodes a Validation.
+// AppendValidateResult encodes a ValidateResult.
 func AppendValidation(dst []byte, v *Validation) []byte {
 	return AppendVote(appendChanges(dst, &v.Changes), &v.Vote)
 }
 
-// DecodeValidation is the inverse of AppendValidation.
+// DecodeValidateResult is the inverse of AppendValidateResult.
 func DecodeValidation(b []byte) (*Validation, error) {
 	r := reader{b: b}
 	changes := r.changes()
@@ -134,14 +135,15 @@ func DecodeValidation(b []byte) (*Validation, error) {
 	return &Validation{Vote: *vote, Changes: changes}, nil
 }
 
-// AppendEvaluate encodes an Evaluate; for stop see AppendRead.
+// AppendEvaluateRequest encodes an EvaluateRequest. stop is used as in AppendRead.
 func AppendEvaluate(stop turns.Stopper, dst []byte, e *Evaluate) []byte {
 	start := len(dst)
 	dst = nest(appendWrite(stop, dst, e.Write), start)
 	return appendView(stop, dst, &e.View)
 }
 
-// DecodeEvaluate is the inverse of AppendEvaluate. Rows and programs belong to b.
+// DecodeEvaluateRequest is the inverse of AppendEvaluateRequest. Rows and pushed-down expressions in the result
+// alias b.
 func DecodeEvaluate(b []byte) (*Evaluate, error) {
 	r := reader{b: b}
 	e := new(Evaluate)
@@ -155,7 +157,7 @@ func DecodeEvaluate(b []byte) (*Evaluate, error) {
 	return e, nil
 }
 
-// AppendEvaluation encodes an Evaluation.
+// AppendEvaluateResult encodes an EvaluateResult.
 func AppendEvaluation(dst []byte, e *Evaluation) []byte {
 	dst = append(dst, answerFlags(e.Refusal, e.Err))
 	dst = appendRefusal(dst, e.Refusal)
@@ -170,7 +172,7 @@ func AppendEvaluation(dst []byte, e *Evaluation) []byte {
 	return appendChanges(appendGrant(appendPrint(dst, e.Print), e.Grant), &e.Changes)
 }
 
-// DecodeEvaluation is the inverse of AppendEvaluation. Rows belong to b.
+// DecodeEvaluateResult is the inverse of AppendEvaluateResult. Rows in the result alias b.
 func DecodeEvaluation(b []byte) (*Evaluation, error) {
 	r := reader{b: b}
 	e := new(Evaluation)
@@ -187,7 +189,7 @@ func DecodeEvaluation(b []byte) (*Evaluation, error) {
 	return e, nil
 }
 
-// AppendPinned encodes what a node tells of a snapshot.
+// AppendPinnedSnapshot encodes a PinnedSnapshot.
 func AppendPinned(dst []byte, p *Pinned) []byte {
 	dst = appendPin(dst, p.Pin)
 	dst = appendUint(dst, p.Index)
@@ -205,7 +207,7 @@ func AppendPinned(dst []byte, p *Pinned) []byte {
 	return dst
 }
 
-// DecodePinned is the inverse of AppendPinned.
+// DecodePinnedSnapshot is the inverse of AppendPinnedSnapshot.
 func DecodePinned(b []byte) (*Pinned, error) {
 	r := reader{b: b}
 	p := &Pinned{Pin: r.pin(), Index: r.uint()}

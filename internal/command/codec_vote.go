@@ -34,7 +34,7 @@ func (r *reader) results() []*Result {
 	return list
 }
 
-// DecodeVote is the inverse of AppendVote. The rows belong to b.
+// DecodeVote is the inverse of AppendVote. Rows in the result alias b.
 func DecodeVote(b []byte) (*Vote, error) {
 	r := reader{b: b}
 	v := new(Vote)
@@ -42,7 +42,7 @@ func DecodeVote(b []byte) (*Vote, error) {
 	v.Conflict = r.conflict()
 	v.Results = r.results()
 	if v.InPlace = r.more(); v.InPlace && r.byte() != 1 {
-		r.fail("unknown end of a vote")
+		r.fail("unexpected trailing byte in vote")
 	}
 	if err := r.done(); err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func DecodeVote(b []byte) (*Vote, error) {
 	return v, nil
 }
 
-// result reads a nested result.
+// result reads a length-prefixed Result.
 func (r *reader) result() *Result {
 	b := r.take(r.uint())
 	if r.err != nil {
@@ -76,7 +76,7 @@ func decodeResolution(b []byte) (*Resolution, error) {
 	r := reader{b: b}
 	res := &Resolution{State: TransactionState(r.byte())}
 	if res.State > TransactionAborted {
-		r.fail("unknown state of a transaction")
+		r.fail("unknown transaction state")
 	}
 	if err := r.done(); err != nil {
 		return nil, err

@@ -8,47 +8,46 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Command is one entry for a partition's log.
+// Command is a request that is ordered by a partition's Raft log.
 type Command struct {
-	// ID makes a retry harmless: a partition that has executed it gives the
-	// result that it gave.
+	// ID makes retries safe. If the partition has already executed a command with this ID, it returns the original
+	// result.
 	ID object.CommandID
-	// Acknowledged says that the sender has had the answers to all its commands to
-	// this group whose sequence is below it, and will not send them again.
+	// Acknowledged tells the partition that the sender has received the results of all its commands to this Raft
+	// group with lower sequence numbers, and will not resend them.
 	Acknowledged uint64
 	Body         Body
 }
 
-// Body is what a command does: *Write, *Depart, *Arrive, *Settle, *InstallTable,
-// *DropTable, *InstallSlots, *RaiseFloor, *Prepare, *Conclude, *Resolve, *BuildIndex, *Discard or
-// *Withdraw.
+// Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
+// *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
+// *Discard and *CancelCommand.
 type Body interface{ body() }
 
-// WriteKind says what a Write does to its objects.
+// WriteKind specifies whether a Write creates, updates or deletes objects.
 type WriteKind uint8
 
-// The kinds of Write. They are in logs: append only.
+// The kinds of Write. The values are stored in logs, so only append new ones.
 const (
 	Create WriteKind = iota + 1
 	Update
 	Delete
 )
 
-// OnConflict says what a Create does where the object exists already.
+// OnConflict specifies what a Create does if the object already exists.
 type OnConflict uint8
 
-// The actions of a Create on an object that exists. They are in logs: append only.
+// The conflict actions. The values are stored in logs, so only append new ones.
 const (
-	ConflictFails   OnConflict = iota // 23505
+	ConflictFails   OnConflict = iota // unique violation (23505)
 	ConflictSkips                     // DO NOTHING
-	ConflictUpdates                   // DO UPDATE: Program.Set, if Program.ConflictFilter holds
+	ConflictUpdates                   // DO UPDATE: apply PushdownExpr.Set if its ConflictFilter is true
 )
 
-// Write creates, updates or deletes objects of one table, all or none.
+// Write atomically creates, updates or deletes objects of one table.
 //
-// It names its objects either by Targets or, for Update and Delete, by Spans:
-// then it means all objects in these key ranges that the partition owns at the
-// moment of execution, and Program.Filter chooses among them.
+// It selects objects either by Targets or, for Update and Delete, by Spans. With Spans it applies to the objects in
+// those key ranges that the partition owns at execution time and that pass PushdownExpr.Filter.
 type Write struct {
 	Kind     WriteKind
 	Conflict OnConflict
@@ -56,44 +55,43 @@ type Write struct {
 	Schema   object.SchemaVersion
 	Targets  []Target
 	Spans    []Span
-	Program  []byte // an encoded Program; may be empty
+	Program  []byte // encoded by EncodePushdownExpr; may be empty
 	Context  Context
-	// Home says that the static rule gives all objects of Spans one home, and that
-	// this partition is meant as that: it refuses the command as Elsewhere, and names no
-	// objects, where it is not, or where an object of Spans lives elsewhere.
+	// Home means that static placement maps all objects in Spans to one partition, and that the sender assumes it
+	// is this one. If it is not, or if an object in Spans has moved away, the partition rejects the command with
+	// WrongPartition and no Rejection.Objects.
 	Home bool
-	// Lookup is that of Read.
+	// Lookup has the same meaning as Read.Lookup.
 	Lookup *Lookup
 }
 
-// Target is one object that a command or read means.
+// Target identifies one object that a command or a read accesses.
 type Target struct {
 	ID object.ID
-	// Version is the location version that the sender believes in; 0 where it
-	// knows nothing but the static rule.
+	// Version is the object's location version as known to the sender. It is 0 if the sender only computed the
+	// location by static placement.
 	Version object.LocationVersion
-	// Arriving says that the sender knows the object to be on its way to this
-	// partition: a partition that has not seen it yet waits for it, within bounds.
+	// Arriving means that the sender knows the object to be moving to this partition. If the object has not arrived
+	// yet, the partition waits for it for a limited time.
 	Arriving bool
-	// Unsure says that the location is not known to be the newest: where the
-	// partition holds no value of the object it refuses the command as Elsewhere,
-	// with a zero location, so that nothing is done to the other targets.
+	// MaybeStale means that the sender's location may be out of date. If the partition does not have the object, it
+	// rejects the whole command with WrongPartition and a zero location, so the other targets are not changed
+	// either.
 	Unsure bool
-	// Row is the new object's row (datum.AppendRow), for Create and EffectPut only.
+	// Row is the new row, encoded by datum.AppendRow. It is only used by Create and EffectPut.
 	Row []byte
 }
 
-// Context is what expressions may refer to beside the row.
+// EvalContext holds the inputs of expression evaluation other than the row.
 type Context struct {
 	Params []datum.Datum
-	Format string // that of the session, as datum.ParseFormat reads it
-	// Seed feeds random() and gen_random_uuid(): the same command gives the same
-	// values on each replica.
+	Format string // the session's formatting settings; see datum.ParseFormat
+	// Seed seeds random() and gen_random_uuid(), so that a command produces the same values on every replica.
 	Seed uint64
 }
 
-// Reseed gives the nth piece of some work random values of its own. Pieces that are cut again get none of each other's.
-// Zero stays: nothing is drawn then.
+// Reseed derives an independent seed for the nth piece of an operation that was split up. Seeds stay independent if
+// a piece is split again. A zero seed, which means that no random values are needed, stays zero.
 func (c *Context) Reseed(n uint64) {
 	if c.Seed != 0 {
 		whole := expr.NewRand(c.Seed)
@@ -102,113 +100,114 @@ func (c *Context) Reseed(n uint64) {
 	}
 }
 
-// Result is the answer to a Write.
+// Result is the response to a Write.
 type Result struct {
-	// Refusal is set where the partition did not execute the command; it changed
-	// nothing.
+	// Rejection is set if the partition did not execute the command. Nothing was changed.
 	Refusal *Refusal
-	// Err is set where the execution failed as a statement fails; it changed
-	// nothing.
+	// Err is set if execution failed with a SQL error. Nothing was changed.
 	Err *pgerror.Error
 	// Affected counts the objects created, updated or deleted.
 	Affected int64
-	// Rows holds the rows of RETURNING (Program.Project), each as EncodeRow.
+	// Rows holds the encoded RETURNING rows, as computed by PushdownExpr.Project.
 	Rows [][]byte
-	// Absent lists the indexes into Targets of objects that the partition holds
-	// no value of. Where the object's location came from a cache, the sender
-	// confirms it with the oracle before it believes this.
+	// Absent lists the indexes of the Targets that the partition does not have. If a target's location came from a
+	// cache, the sender must confirm the location with the oracle before it concludes that the object does not
+	// exist.
 	Absent []int
-	// Rest is set where a Write with Spans has reached the bound of what one log
-	// entry may do: it was executed on all objects of its Spans but these. The
-	// sender goes on with a new command for Rest; the parts are atomic one by one.
+	// Rest is set if a Write with Spans reached the work limit of one log entry. It holds the key ranges that were
+	// not processed, for which the sender issues another command. Each command is atomic, but the series as a whole
+	// is not.
 	Rest []Span
 }
 
-// Reason says why a partition did not execute a command.
+// RejectionReason is the reason why a partition did not execute a command.
 type Reason uint8
 
-// The reasons of a refusal. They are in logs: append only.
+// The rejection reasons. The values are stored in logs, so only append new ones.
 const (
-	// Elsewhere: some objects live in another partition, as far as this one
-	// knows; Objects says where. A zero location means "ask the oracle".
+	// WrongPartition means that some objects are in another partition, as far as this partition knows.
+	// Rejection.Objects has their locations. For a zero location, the sender must ask the oracle.
 	Elsewhere Reason = iota + 1
-	// Awaited: some objects have not arrived yet. Send again soon.
+	// NotArrived means that some objects are still moving to this partition. The sender should retry shortly.
 	Awaited
-	// SchemaOld: the command was planned against an older descriptor of the table
-	// than the partition has, or the table was dropped. Plan anew.
+	// SchemaOld means that the command was planned against an outdated table descriptor, or that the table was
+	// dropped. The statement must be planned again.
 	SchemaOld
-	// SchemaNew: the partition has not had this descriptor yet. Install it, send
-	// again.
+	// SchemaNew means that the partition does not have this descriptor version yet. The sender should install it
+	// and retry.
 	SchemaNew
-	// Expired: the command is older than what the partition remembers; whether it
-	// was executed is unknown.
+	// Expired means that the command is too old for the partition to know whether it was already executed.
 	Expired
-	// Busy: the partition has no room to park or to remember; send again later.
+	// Busy means that the partition has no capacity to queue the command or to record its outcome. The sender
+	// should retry later.
 	Busy
-	// Superseded: a Depart or Arrive of a move that has been settled long ago.
+	// Superseded means that a Depart or Arrive belongs to an old move that has already been cleaned up.
 	Superseded
-	// Locked: it meets a lock of a transaction, and does not wait.
+	// Locked means that the command conflicts with a transaction's lock and does not wait for it.
 	Locked
-	// Aborted: the transaction of a Prepare has been aborted here.
+	// Aborted means that the transaction of a Prepare was already aborted in this partition.
 	Aborted
-	// Withdrawn: the command waited in the queue and was taken out of it.
+	// Cancelled means that a CancelCommand removed the command from the lock queue.
 	Withdrawn
-	// Outdated: what the leader has evaluated the command on is not certain any more. Send
-	// it again, as another command.
+	// EvaluationStale means that the state on which the leader evaluated the command may have changed. The sender
+	// should resend it with a new command ID.
 	Outdated
-	// RowLocked: a session's transaction has locked what a part would write. Its sender is to
-	// lock that itself before it tries again.
+	// RowLocked means that another session's transaction holds a row lock on an object that the command would
+	// write. The sender must acquire that lock before it retries.
 	RowLocked
-	// Unlocked: locks that the transaction relies on were lost.
+	// LocksLost means that the transaction has lost row locks that it depends on.
 	Unlocked
-	// Apart: some of the groups that a Read is to join are on their way between partitions. Join
-	// them where all can be read.
+	// GroupsMoving means that a Read with joins involves placement groups that are moving between partitions. The
+	// sender must read the tables and perform the join itself.
 	Apart
 )
 
-// Refusal is why a partition did not execute a command, and what it knows of
-// the objects that it does not own.
+// Rejection explains why a partition did not execute a command. It includes the locations that the partition knows
+// for objects that it does not own.
 type Refusal struct {
 	Reason  Reason
 	Objects []Redirect
-	// Schema is the version of the table that the partition has, for SchemaOld
-	// and SchemaNew; 0 where it has none.
+	// Schema is the partition's descriptor version of the table, or 0 if it has none. It is set for SchemaOld and
+	// SchemaNew.
 	Schema object.SchemaVersion
 }
 
-// Redirect says where an object is as far as a partition knows. A location that
-// is not zero was made by a move that may be under way still: who follows it, or
-// remembers it, sets Target.Arriving, which is harmless when it has arrived.
+// Redirect is the location of an object as far as the rejecting partition knows. A nonzero location results from a
+// move that may still be in flight. A sender that uses or caches it must therefore set Target.Arriving, which is
+// harmless once the object has arrived.
 type Redirect struct {
 	ID       object.ID
 	Location object.Location
 }
 
-// Depart takes objects out of their partition, as step one of move Move (the
-// index of the oracle's log entry that intends it). Their values stay in
-// outgoing markers until Settle. With To 0 the partition gives up ids that it
-// holds no object of, so that the oracle can drop their entries.
+// Depart is the first step of a move: it removes objects from their source partition. Move identifies the move by
+// the index of the oracle's log entry that started it. The rows remain stored in outgoing markers until
+// CleanUpMove. If To is 0, the partition instead releases those IDs for which it has no object, so that the oracle
+// can delete their directory entries.
 //
-// Idempotent by Move: sent again, it gives the first answer.
+// Depart is idempotent: repeating it with the same Move returns the original result.
 //
-// Objects may be groups (catalog.Group), all or none. Spans are then where their rows are, in all
-// tables that have the groups: the partition takes out all that it has of a group, or nothing. One step has room for Rows rows
-// of 1 KiB; 0: as many as it may have. A group that is larger is copied, by this Depart and those that follow; see CopyState.
-// Of single objects twice as many leave; the others are deferred.
+// Objects holds either only single rows or only placement groups (catalog.PlacementGroup). For groups, Spans holds
+// their key ranges in all member tables, and each group leaves completely or not at all.
+//
+// Rows limits the size of one step, in rows of 1 KiB. If it is 0, the maximum applies. A placement group above the
+// limit is copied incrementally by this and subsequent Departs (see CopyState). For single rows the limit is twice
+// as high, and the remaining rows are deferred.
 type Depart struct {
 	Move    object.LocationVersion
 	To      object.PartitionID
 	Objects []object.ID
 	Spans   []Span
 	Rows    uint32
-	// CopyOnly says that nothing leaves: a group that is being copied is copied further, and others are deferred. It
-	// meets no locks.
+	// CopyOnly means that no object leaves. The command only continues a copy that is in progress, and defers all
+	// other objects. It does not conflict with locks.
 	CopyOnly bool
-	// Locked are those of Objects that stay, because transactions have locked them. The partition's leader fills it in.
+	// Locked lists the Objects that must stay because transactions have locked them. The partition's leader sets
+	// it.
 	Locked []object.ID
 }
 
-// Arrival is the Arrive of what has departed, or was copied.
+// ArriveCommand returns the Arrive command for the objects that b removed or copied.
 func (b *Depart) Arrival(departed *Departed) *Arrive {
 	arrive := &Arrive{Move: b.Move}
 	for i := range departed.Objects {
@@ -226,120 +225,123 @@ func (b *Depart) Arrival(departed *Departed) *Arrive {
 	return arrive
 }
 
-// Departed is the answer to a Depart.
+// DepartResult is the response to a Depart.
 type Departed struct {
 	Refusal *Refusal
 	Objects []Departure // in the order of Depart.Objects
-	// Members are the rows of groups that are gone, or copied: they arrive with these, behind them.
+	// Members holds the rows of the placement groups that left or were copied. In Arrive.Objects they follow the
+	// groups themselves.
 	Members []Arrival
 }
 
-// Departure is what became of one object of a Depart.
+// DepartedObject is the outcome of a Depart for one object.
 type Departure struct {
-	// Gone says that the partition does not own the object any more. It stays
-	// where a move finds no object there, or a release finds one.
+	// Gone means that the partition no longer owns the object. It is false if a move finds no such object, or if a
+	// release (Depart.To is 0) finds that the object exists.
 	Gone bool
-	Row  []byte // the row; nil for a released id
-	// Deferred says that the object stays only because the rows of one answer have
-	// a bound: move it with a later Depart.
+	Row  []byte // nil for a released ID
+	// Deferred means that the object stayed only because the response reached its size limit. A later Depart must
+	// move it.
 	Deferred bool
-	// Locked says that it stays because of Depart.Locked.
+	// Locked means that the object stayed because it is listed in Depart.Locked.
 	Locked bool
-	// Copy says how far a large group has come.
+	// Copy is the progress of copying a large placement group.
 	Copy CopyState
-	// Revision is that of the row.
+	// Revision is the revision of Row.
 	Revision object.Revision
 }
 
-// CopyState says how far the copy of a large group is. Until it is switched the group lives at its source.
+// CopyState is the progress of copying a large placement group to another partition. The source keeps serving the
+// group until the state is Switched.
 type CopyState uint8
 
-// The states of a copy. They are on disk: append only.
+// The states of a copy. The values are stored on disk, so only append new ones.
 const (
 	NotCopied  CopyState = iota
 	Copying              // some rows have not been copied yet
-	CatchingUp           // all have been; of some that were written since, the copy is old
-	CaughtUp             // the copy lacks nothing, and the Depart was CopyOnly
-	Switched             // the copy lacks nothing, and the group is gone; the source has to Discard its rows
-	Stalled              // CatchingUp, and the step has got no further than an earlier one
+	CatchingUp           // all rows were copied, but some have changed since
+	CaughtUp             // the copy is complete, and the Depart was CopyOnly
+	Switched             // the copy is complete and the group has left; the source needs a Discard
+	Stalled              // like CatchingUp, but the step made no net progress
 )
 
-// Behind reports whether the copy lacks something.
+// Incomplete reports whether the copy has missing or stale rows.
 func (s CopyState) Behind() bool { return s == Copying || s == CatchingUp || s == Stalled }
 
-// Discard ends the copies of groups, when their move has ended or was cancelled: rows that are hidden are removed, and those
-// that live here are not copied any more. It is sent again while Result.Rest is set. Copies that have begun after Move are left alone.
+// Discard ends the copying of placement groups after their move has finished or was cancelled. The partition
+// deletes the groups' hidden rows, and stops copying the groups that it still owns. The sender repeats the command
+// while Result.Rest is set. Copies that started after Move are not affected.
 type Discard struct {
 	Move   object.LocationVersion
 	Groups []object.ID
 }
 
-// Arrive puts objects that departed into their new partition: step two of a
-// move. Idempotent by Move.
+// Arrive is the second step of a move: it adds the departed objects to the destination partition. Repeating it with
+// the same Move has no effect.
 type Arrive struct {
 	Move    object.LocationVersion
 	Objects []Arrival
-	// Spans are set where a group that was copied is switched: rows appear there that Objects do not name.
+	// Spans is set when a copied placement group switches to the destination. Previously copied rows in these
+	// ranges become visible, although Objects does not list them.
 	Spans []Span
 }
 
-// Arrival is one object of an Arrive.
+// ArrivingObject is one object of an Arrive.
 type Arrival struct {
 	ID object.ID
-	// Row is the row, as the source had it; nil: the id arrives without an object. A group's is empty,
-	// and not nil, while it is being copied.
+	// Row is the row from the source partition. It is nil if only the ID arrives, without an object. For a
+	// placement group that is still being copied, it is empty but not nil.
 	Row []byte
-	// Revision is the one that the row had.
+	// Revision is the row's revision in the source partition.
 	Revision object.Revision
 }
 
-// Settle ends moves at their source after the objects have arrived: their
-// outgoing values are dropped. The home of a static object keeps its
-// forwarding marker as long as the object lives elsewhere.
+// CleanUpMove is the last step of a move. After the objects have arrived, it deletes their outgoing values from the
+// source partition. With static placement, an object's home partition keeps a forwarding marker for as long as the
+// object is in another partition.
 type Settle struct {
 	Moves []object.LocationVersion
-	// Arrived says that the objects have arrived and no more than that: nothing is
-	// dropped, and the Departs may be repeated. Statements over key ranges that the
-	// objects have left need not wait any more.
+	// Arrived only informs the source that the objects have arrived. Nothing is deleted, and the Departs can still
+	// be repeated. Statements over the key ranges that the objects have left no longer need to wait.
 	Arrived bool
 }
 
-// InstallTable gives the partition a descriptor. An older one than it has is
-// ignored. With Fenced descriptors the partition refuses the versions before it.
+// InstallTable installs a table descriptor in the partition, unless the partition already has a newer one. After a
+// Fenced descriptor is installed, the partition rejects commands that use earlier versions.
 type InstallTable struct {
 	Table *catalog.Table
 }
 
-// DropTable removes a table's objects; its id is refused from then on.
+// DropTable deletes a table's objects. The partition rejects later commands for that table ID.
 type DropTable struct {
 	Table object.TableID
 }
 
-// InstallSlots tells the partition which slots it owns.
+// InstallSlots tells the partition which hash slots it owns.
 type InstallSlots struct {
 	Slots   []object.Slot
 	Version object.LocationVersion
 }
 
-// RaiseFloor says that no command that is stamped with a location version below
-// Floor may create an object any more, and that all moves below it are settled.
-// The partition forgets markers of departed ids below it, a part each time that it is told: Affected
-// is 0 where there was none.
+// RaiseVersionFloor forbids commands with a location version below Floor to create objects. It also declares that
+// all moves below Floor have been cleaned up, so the partition can delete the markers of IDs that left in these
+// moves. Each command deletes one batch of markers. Result.Affected is 0 if none were left.
 type RaiseFloor struct {
 	Floor object.LocationVersion
 }
 
-// BuildIndex goes on with building a local index of a table, within the bounds of one entry. The first
-// one has the index be maintained from then on. Result.Rest is where objects are that have not been looked at
-// yet: it is sent again until there are none. It does nothing where the index is built, or there is none
-// of this number.
+// BuildIndex performs one step of building a local index, limited to the work allowed for one log entry. From the
+// first step on, writes maintain the index. Result.Rest holds the key ranges that remain to be scanned, and the
+// sender repeats the command until it is empty. The command does nothing if the index is already built or does not
+// exist.
 type BuildIndex struct {
 	Table object.TableID `json:"table"`
 	Index object.OID     `json:"index"`
 }
 
-// BuildPause is the time between two steps of a BuildIndex, in units of what the last one took. It leaves others more than half of
-// their throughput, although a step costs the stores as much again behind it.
+// BuildPause is the pause between two BuildIndex steps, as a multiple of the last step's duration. It leaves other
+// work more than half of its throughput, even though each step causes about as much work again in the storage
+// engine afterwards.
 const BuildPause = 3
 
 func (*Write) body()        {}
@@ -353,7 +355,7 @@ func (*RaiseFloor) body()   {}
 func (*BuildIndex) body()   {}
 func (*Discard) body()      {}
 
-// String names the reason.
+// String returns a short label for the reason.
 func (r Reason) String() string {
 	names := [...]string{"none", "elsewhere", "awaited", "schema old", "schema new", "expired", "busy", "superseded", "locked", "aborted", "withdrawn", "outdated", "row locked", "unlocked", "apart"}
 	if int(r) < len(names) {
@@ -362,7 +364,7 @@ func (r Reason) String() string {
 	return "unknown"
 }
 
-// String names the kind as SQL does.
+// String returns the corresponding SQL command.
 func (k WriteKind) String() string {
 	switch k {
 	case Create:

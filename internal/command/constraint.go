@@ -11,20 +11,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// RowConstraints are the constraints of a table that can be tested on one row: NOT NULL and CHECK.
-// Nodes test rows that they compute, and partitions those that they change. Immutable.
+// RowConstraints holds the constraints of a table that can be checked on a single row: NOT NULL, CHECK and domain
+// constraints. The client's node checks the rows that it computes, and partitions check the rows that they update.
+// RowConstraints is immutable.
 type RowConstraints struct {
 	table   *catalog.Table
-	domains []expr.Expr // the columns of domains that have conditions
+	domains []expr.Expr // one check per column whose domain has constraints
 	notNull []int
-	// Checks are in the order in which they are tested, which is PostgreSQL's: by name.
+	// Checks is sorted by name, which is the order in which PostgreSQL evaluates them.
 	Checks []Check
 }
 
-// Check is a CHECK constraint, decoded.
+// DecodedCheck is a CHECK constraint with its expression decoded.
 type Check struct {
 	Name string
-	Cond expr.Expr // over the table's columns
+	Cond expr.Expr // refers to the table's columns
 }
 
 // NewRowConstraints decodes the constraints of a table.
@@ -55,7 +56,7 @@ func NewRowConstraints(t *catalog.Table) (RowConstraints, error) {
 	return c, nil
 }
 
-// Test returns the error of the first constraint that the row in env breaks: 23502 or 23514.
+// Test returns the error (23502 or 23514) for the first constraint that the row in env violates, or nil.
 func (c *RowConstraints) Test(env *expr.Env) error {
 	for _, value := range c.domains {
 		if _, err := value.Eval(env); err != nil {
@@ -84,15 +85,16 @@ func (c *RowConstraints) Test(env *expr.Env) error {
 	return nil
 }
 
-// ConstraintError is the error about a broken constraint; constraint is empty where it has no name. Partitions do not
-// know what schemas are called, so it names public: the client's node corrects that.
+// ConstraintError returns a constraint violation error. constraint is empty for an unnamed constraint. Partitions
+// do not know schema names, so the error always reports schema public, and the client's node corrects it.
 func ConstraintError(code string, t *catalog.Table, constraint, format string, args ...any) *pgerror.Error {
 	e := pgerror.New(code, format, args...)
 	e.Schema, e.Table, e.Constraint = "public", t.Name, constraint
 	return e
 }
 
-// DuplicateKey is the error about a row whose primary key another one has: 23505. row has the table's columns.
+// DuplicateKey returns the unique violation error (23505) for a row with a duplicate primary key. row holds all
+// columns of the table.
 func DuplicateKey(t *catalog.Table, row []datum.Datum, f *datum.Format) *pgerror.Error {
 	constraint, key := t.NamedKey()
 	names, texts := make([]string, len(key)), make([]string, len(key))
@@ -105,25 +107,27 @@ func DuplicateKey(t *catalog.Table, row []datum.Datum, f *datum.Format) *pgerror
 	return DuplicateEntry(t, constraint, KeyText(names, texts))
 }
 
-// DuplicateEntry is the error about a key (see KeyText) that a unique constraint has already: 23505.
+// DuplicateEntry returns the error (23505) for a violation of the named unique constraint. key is formatted by
+// KeyText.
 func DuplicateEntry(t *catalog.Table, constraint, key string) *pgerror.Error {
 	e := ConstraintError(pgerror.UniqueViolation, t, constraint, "duplicate key value violates unique constraint \"%s\"", constraint)
 	e.Detail = key + " already exists."
 	return e
 }
 
-// KeyText is a key as errors show it: "Key (a, b)=(1, 2)".
+// KeyText formats a key for an error detail, such as "Key (a, b)=(1, 2)".
 func KeyText(names, values []string) string {
 	return "Key (" + strings.Join(names, ", ") + ")=(" + strings.Join(values, ", ") + ")"
 }
 
-// UpdatedTwice is the error of ON CONFLICT DO UPDATE about a row that the statement has created or updated: 21000.
+// UpdatedTwice returns the error (21000) for an ON CONFLICT DO UPDATE that affects a row that the same statement
+// has already inserted or updated.
 func UpdatedTwice() *pgerror.Error {
 	return pgerror.New(pgerror.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
 		WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 }
 
-// maxValueText is how many bytes of a value PostgreSQL shows of a failing row.
+// maxValueText is the number of bytes of each value that PostgreSQL shows in a "Failing row contains" detail.
 const maxValueText = 64
 
 func failingRow(t *catalog.Table, env *expr.Env) string {
@@ -154,7 +158,7 @@ func failingRow(t *catalog.Table, env *expr.Env) string {
 	return string(append(b, ")."...))
 }
 
-// Conditions are all that Test evaluates.
+// Conditions returns all expressions that Test evaluates.
 func (c *RowConstraints) Conditions() []expr.Expr {
 	list := slices.Clone(c.domains)
 	for _, k := range c.Checks {

@@ -1,31 +1,31 @@
 package command
 
-// Decoder decodes commands one after another in the same memory. The zero value is ready.
+// Decoder decodes a series of commands and reuses memory between them. The zero value is ready to use.
 type Decoder struct {
 	command Command
 	prepare Prepare
-	writes  []*Write // of the command, then those that were used before
+	writes  []*Write // writes[:used] belong to the current command; the rest are spare
 	used    int
 	names   map[string]string
 }
 
-// What a Decoder keeps for the next command.
+// Limits on the memory that a Decoder retains between commands.
 const (
 	keptNames    = 1024
-	keptName     = 64 // bytes
+	keptName     = 64 // in bytes
 	keptWrites   = 64
-	keptElements = 256  // of a list
-	keptLoaded   = 8192 // effects of a load
+	keptElements = 256  // per slice
+	keptLoaded   = 8192 // effects of a bulk load command
 )
 
-// Command is DecodeCommand; what it returns is valid until the next call. Ids and other
-// strings may be kept.
+// Command is like DecodeCommand, but its result is only valid until the next call. IDs and other strings in the
+// result remain valid.
 func (d *Decoder) Command(b []byte) (*Command, error) {
 	d.trim()
 	return decodeCommand(reader{b: b, d: d}, &d.command)
 }
 
-// trim lets go of what a large command has left.
+// trim releases oversized buffers that the previous command left.
 func (d *Decoder) trim() {
 	for _, w := range d.writes[:d.used] {
 		w.Targets, w.Context.Params = kept(w.Targets), kept(w.Context.Params)
@@ -36,7 +36,7 @@ func (d *Decoder) trim() {
 	}
 	p := &d.prepare
 	p.Participants, p.Part.Tables, p.Part.Writes = kept(p.Participants), kept(p.Part.Tables), kept(p.Part.Writes)
-	if len(p.Loaded) > 0 && cap(p.Part.Effects) <= keptLoaded { // the next command is likely to have as many
+	if len(p.Loaded) > 0 && cap(p.Part.Effects) <= keptLoaded { // the next command is probably a similar bulk load batch
 		clear(p.Part.Effects)
 		p.Loaded = nil
 	} else {
@@ -52,7 +52,7 @@ func kept[T any](s []T) []T {
 	return s
 }
 
-// newWrite returns a Write to be written over; without a decoder a new one.
+// newWrite returns a recycled Write that the caller must overwrite. If d is nil, it allocates one.
 func (d *Decoder) newWrite() *Write {
 	if d == nil {
 		return new(Write)
@@ -64,7 +64,7 @@ func (d *Decoder) newWrite() *Write {
 	return d.writes[d.used-1]
 }
 
-// newPrepare is newWrite of a Prepare.
+// newPrepare returns a recycled Prepare that the caller must overwrite. If d is nil, it allocates one.
 func (d *Decoder) newPrepare() *Prepare {
 	if d == nil {
 		return new(Prepare)
@@ -72,7 +72,7 @@ func (d *Decoder) newPrepare() *Prepare {
 	return &d.prepare
 }
 
-// name returns b as a string; without a decoder a new one.
+// intern returns b as a string, reusing an earlier equal string if possible. If d is nil, it always allocates.
 func (d *Decoder) name(b []byte) string {
 	if d == nil {
 		return string(b)

@@ -1,15 +1,17 @@
-// Package command is what planners, the oracle and partitions say to each other.
+// Package command defines the messages that planners, the oracle and partitions exchange, and their encodings.
 //
-// A Command goes through the log of a partition and is executed there by every
-// replica, at most once. A Read is answered by the partition's leader, outside
-// the log. Both name the objects that they mean and carry, for each, the
-// location version that the sender believes in; a partition that does not own
-// one of them refuses the whole and says what it knows. Neither holds SQL: what
-// is to be computed comes as a Program of typed expressions.
+// A Command goes through a partition's Raft log, and every replica executes it at most once. A Read is answered by
+// the partition's leader without going through the log. Both list the objects that they access, each with the
+// location version that the sender knows. If the partition does not own one of these objects, it rejects the whole
+// request. The Rejection includes any locations that the partition knows for them. Messages contain no SQL. The
+// work to do for each row is described by a PushdownExpr, which consists of typed expressions.
 //
-// A transaction over several partitions is a Part for each, which a Prepare carries;
-// Conclude ends it, Resolve asks what became of it (package partitions/attempt decides).
-// A View says which state a Read or an Evaluate sees, where that is not the newest.
+// A transaction that spans partitions uses two-phase commit. Prepare carries one TransactionPart to each
+// participant, Finalize commits or aborts the transaction, and Resolve asks a participant for its state. Package
+// partitions/attempt has the coordinator's logic.
 //
-// Encodings are append-only: they are on disk and on the wire.
+// By default a Read or an EvaluateRequest sees the partition's latest state. A StateView can select a pinned
+// snapshot instead, or overlay a transaction's own writes.
+//
+// The encodings are stored on disk and sent between nodes, so they can only be extended by appending.
 package command

@@ -5,50 +5,50 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// JoinKind says which rows a join gives. On the wire: append only.
+// JoinKind is the type of a join. The values are sent between nodes, so only append new ones.
 type JoinKind uint8
 
-// The kinds of joins. A right join is a left one with its sides exchanged.
+// The join types. A right join is represented as a left join with its inputs swapped.
 const (
-	// InnerJoin gives each pair of rows that match.
+	// InnerJoin returns each pair of matching rows.
 	InnerJoin JoinKind = iota + 1
-	// LeftJoin gives also the left rows without a match, with NULLs on the right.
+	// LeftJoin also returns unmatched left rows, with NULLs on the right.
 	LeftJoin
-	// FullJoin gives also the right rows without a match, with NULLs on the left. Partitions do not have it.
+	// FullJoin also returns unmatched rows of both sides, padded with NULLs. Partitions do not support it.
 	FullJoin
-	// SemiJoin gives each left row that has a match, once, without the right side.
+	// SemiJoin returns each left row that has a match, once and without the right columns.
 	SemiJoin
-	// AntiJoin gives each left row that has no match, without the right side.
+	// AntiJoin returns each left row that has no match, without the right columns.
 	AntiJoin
 )
 
-// String names the kind as EXPLAIN does.
+// String returns the join type as EXPLAIN shows it.
 func (k JoinKind) String() string {
 	return [...]string{"", "Inner", "Left", "Full", "Semi", "Anti"}[k%6]
 }
 
-// LeftOnly reports whether the rows are those of the left side alone.
+// LeftOnly reports whether the join returns only the columns of its left input.
 func (k JoinKind) LeftOnly() bool { return k == SemiJoin || k == AntiJoin }
 
-// Join pairs an object with those of another table that are of the same group (catalog.Group). The
-// reader has seen to it that no others can match.
+// Join is a join that is pushed down to a partition. It joins each row with the rows of another table in the same
+// placement group (catalog.PlacementGroup). The sender guarantees that rows in other groups cannot match.
 //
-// They match where Left[i] = Right[i] for all i, and Cond is true. NULL equals nothing. The columns of
-// the table begin at Base in the row: behind those of all before it.
+// Rows match if Left[i] = Right[i] for all i and Cond is true. NULL does not equal anything. In the combined row,
+// the joined table's columns start at index Base, after those of all preceding tables.
 type Join struct {
 	Kind   JoinKind
 	Table  object.TableID
 	Schema object.SchemaVersion
 	Base   int
-	// Filter chooses among the table's objects; nil: all.
+	// Filter selects rows of the joined table. If it is nil, all rows qualify.
 	Filter expr.Expr
-	// Left are over the row without the table, Right over the table's columns. Each pair is of types
-	// whose equal values have equal keys (datum.AppendKey).
+	// Left and Right are the equijoin keys. Left refers to the row before this join, and Right to the joined
+	// table's columns. The types of each pair must encode equal values as equal keys (see datum.AppendKey).
 	Left, Right []expr.Expr
-	// Keys is how many of Right, from the first, are the columns of the table's key behind those of
-	// the group.
+	// Keys is the number of leading Right expressions that are the joined table's primary key columns following the
+	// placement group columns.
 	Keys int
-	Cond expr.Expr // over the row; nil: true
-	// Where drops rows that the join has given; nil: none.
+	Cond expr.Expr // condition on the combined row; nil means true
+	// Where filters the output of the join. If it is nil, all rows are kept.
 	Where expr.Expr
 }

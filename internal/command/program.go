@@ -5,54 +5,52 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Program is what a partition computes for each object that a Read or a Write
-// means. Row indexes in its expressions are those of the table's descriptor:
-// its columns, then catalog.SystemColumns.
+// PushdownExpr holds the expressions that a partition evaluates for each object of a Read or a Write: filter,
+// assignments, projection, aggregates and joins. Column indexes refer to the table's columns, followed by
+// catalog.SystemColumns.
 //
-// The encoding of a Program depends on the statement's text alone (what differs
-// between executions is in Context.Params), so partitions keep decoded programs
-// by their bytes.
+// The encoding depends only on the statement's text, because values that vary between executions are in
+// EvalContext.Params. Partitions can therefore cache the decoded form, keyed by the encoding.
 type Program struct {
-	// Filter chooses among the objects; nil means all.
+	// Filter selects the objects. If it is nil, all objects qualify.
 	Filter expr.Expr
-	// Set computes new values: for an Update from the row, for a Create with
-	// ConflictUpdates from the row that is there followed by the row that was to
-	// be created (EXCLUDED), which begins at the index len(columns)+len(system).
+	// Set computes new column values. For an Update, its input is the existing row. For a Create with
+	// ConflictUpdates, its input is the existing row followed by the proposed row (EXCLUDED), which starts at index
+	// len(columns)+len(catalog.SystemColumns).
 	Set []Assignment
-	// ConflictFilter is the WHERE of ON CONFLICT DO UPDATE, over the same double row.
+	// ConflictFilter is the WHERE clause of ON CONFLICT DO UPDATE. Its input is the same pair of rows as for Set.
 	ConflictFilter expr.Expr
-	// Checks are what row level security demands of a row: where they say so, of the one that is
-	// there and that ON CONFLICT DO UPDATE would change; else of what an update makes of it. (The
-	// rows of an INSERT are checked before they are sent.)
+	// Checks holds the conditions that row-level security and views impose. A check with Existing set applies to
+	// the row that ON CONFLICT DO UPDATE would change. The others apply to the updated row. Rows of an INSERT are
+	// checked before they are sent.
 	Checks []RowCheck
-	// Beside says that no replica may evaluate the program when it applies a log entry, whatever it
-	// costs: its conditions are those of row level security.
+	// LeaderOnly requires the leader to evaluate the expressions before it proposes the command, however cheap they
+	// are. Replicas must not evaluate them while applying a log entry. It is set if they contain row-level security
+	// conditions.
 	Beside bool
-	// Project computes the rows that travel back: of a Read, or of RETURNING
-	// (from the row as written, or as it was before a Delete). Behind the row as written stands
-	// the one that was there before, as EXCLUDED does in Set; NULLs where there was none.
-	// Empty for a Read means that rows without columns travel.
+	// Project computes the rows that a Read or a RETURNING clause returns. For RETURNING, its input is the written
+	// row, or the old row for a Delete. The written row is followed by the previous row, at the same offset as
+	// EXCLUDED in Set, or by NULLs if there was none. If Project is empty, a Read returns rows without columns.
 	Project []expr.Expr
-	// Aggregates turn a Read into one row for each group: the values of GroupBy,
-	// then the partial states of each aggregate (Aggregate.PartialWidth columns
-	// each), to be merged by the reader. With neither the read is not aggregated.
+	// GroupBy and Aggregates make a Read return one row per GROUP BY group. The row holds the GroupBy values,
+	// followed by the partial state of each aggregate (Aggregate.PartialWidth columns each). The caller merges the
+	// partial states. If both are empty, the read does not aggregate.
 	GroupBy    []expr.Expr
 	Aggregates []*expr.Aggregate
-	// OrderBy sorts what a Read returns, by columns of Project. KeyOrder says that
-	// this is the order of the keys (or the reverse, with Read.Reverse), so that
-	// rows stream as they are found. Without a Limit a partition does not sort
-	// for anything but KeyOrder.
+	// OrderBy sorts the result of a Read by columns of Project. KeyOrder means that this is the primary key order,
+	// or its reverse if Read.Reverse is set, so rows can be streamed without sorting. If KeyOrder is false, a
+	// partition only sorts if the read has a Limit.
 	OrderBy  []Order
 	KeyOrder bool
-	// Distinct drops rows that are equal in all columns of Project, within one
-	// chunk's bounds: the reader still has to.
+	// Distinct removes duplicate result rows within each chunk. The caller must still remove duplicates across
+	// chunks.
 	Distinct bool
-	// Joins have a Read pair each object that Filter accepts with those of other tables, one table
-	// after the other. The columns of these follow in the row.
+	// Joins makes a Read join each object that passes Filter with other tables, in order. Each table's columns are
+	// appended to the row.
 	Joins []Join
 }
 
-// Reads are the columns that anything in the program but Set and ConflictFilter refers to.
+// Reads returns the columns that Filter, Project, GroupBy, Joins and Aggregates refer to.
 func (p *Program) Reads() datum.Columns {
 	used := make(map[int]bool)
 	refer := func(list ...expr.Expr) {
@@ -83,9 +81,9 @@ type Assignment struct {
 	Value  expr.Expr
 }
 
-// Order is one key of a sort.
+// SortKey is one ORDER BY key.
 type Order struct {
-	Column     int // index into Program.Project
+	Column     int // index into PushdownExpr.Project
 	Descending bool
 	NullsFirst bool
 }

@@ -6,53 +6,55 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Read asks a partition for objects of one table, by Targets or by Spans. The
-// leader answers it under its lease, outside the log.
+// Read requests objects of one table from a partition, selected by Targets or by Spans. The leader answers it under
+// its lease, without going through the log.
 type Read struct {
 	Table   object.TableID
 	Schema  object.SchemaVersion
 	Targets []Target
 	Spans   []Span
-	Reverse bool // Spans from the last key to the first
+	Reverse bool // scan Spans in descending key order
 	Program []byte
 	Context Context
-	// Limit is the number of rows after which the partition stops; negative
-	// means none. With Program.OrderBy it is the number of first rows.
+	// Limit is the maximum number of rows to return. A negative value means no limit. With PushdownExpr.OrderBy,
+	// the partition returns the first Limit rows in that order.
 	Limit int64
-	// MaxStaleness allows any replica to answer from a state at most this many
-	// milliseconds old; 0 means linearizable.
+	// MaxStaleness allows any replica to answer from a state that is at most this many milliseconds old. If it is
+	// 0, the read is linearizable.
 	MaxStaleness int64
-	// ChunkBytes bounds one Chunk; 0 means the partition's default.
+	// ChunkBytes limits the size of each ReadChunk. If it is 0, the partition's default applies.
 	ChunkBytes int
-	// View is the state that is read; zero: the newest. A read of the newest state waits
-	// for the outcome of transactions that have staged changes of its objects.
+	// View selects the state to read. The zero value selects the latest state. A read of the latest state waits for
+	// the outcome of prepared transactions that have staged changes to its objects.
 	View View
-	// Home is that of Write. A read of the newest state is also refused, instead of
-	// waiting, where a transaction has staged a change of an object in Spans.
+	// Home has the same meaning as Write.Home. In addition, a read of the latest state is rejected instead of
+	// waiting if a transaction has staged a change to an object in Spans.
 	Home bool
-	// Lookup says where the objects can be found among Spans that the filter may accept; nil: anywhere.
+	// Lookup names the local index entries that lead to all objects in Spans that can pass the filter. If it is
+	// nil, the partition scans Spans.
 	Lookup *Lookup
-	// CheckIndexes asks, in place of objects, for what does not agree between all objects of the table that the
-	// partition holds and the entries of its local indexes: a Mismatch in each row, and Limit of them at most.
+	// CheckIndexes requests a consistency check instead of objects. The partition compares all its rows of the
+	// table with the entries of its local indexes. It returns one IndexMismatch per result row, up to Limit.
 	CheckIndexes bool
-	// Received is the memory that the read takes where it has come from another node, whose client counts it only there. It is not sent.
+	// ReceivedBytes is the memory that the request occupies if it came from another node. The client's memory
+	// account only covers the copy on that node. The field is not encoded.
 	Received int64
 }
 
-// Mismatch is an object without the entry that it should have in a local index, or an entry without an object that
-// should have it.
+// IndexMismatch is an inconsistency in a local index: either an object lacks its index entry, or an index entry has
+// no matching object.
 type Mismatch struct {
 	Index   object.OID
 	ID      object.ID
-	Missing bool // the entry
+	Missing bool // true if the index entry is missing, false if it is spurious
 }
 
-// Append appends the mismatch as a row.
+// Append appends the mismatch to dst, encoded as a result row.
 func (m Mismatch) Append(dst []byte) []byte {
 	return datum.AppendTuple(dst, []datum.Datum{datum.NewInt(int64(m.Index)), datum.NewBytes([]byte(m.ID)), datum.NewBool(m.Missing)})
 }
 
-// DecodeMismatch is the inverse of Append.
+// DecodeMismatch is the inverse of IndexMismatch.Append.
 func DecodeMismatch(row []byte) (m Mismatch, err error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil || len(values) != 3 {
@@ -61,75 +63,75 @@ func DecodeMismatch(row []byte) (m Mismatch, err error) {
 	return Mismatch{Index: object.OID(values[0].Int()), ID: object.ID(values[1].Bytes()), Missing: values[2].Bool()}, nil
 }
 
-// Lookup names entries of a local index. The filter accepts none but objects that have entries in
-// Spans, so it changes no answer, unless it is Exact: a partition that has not built the index, or finds too
-// many entries, looks at all objects.
+// IndexLookup selects entries of a local index. The request's filter must only accept objects that have an index
+// entry in Spans. The lookup is therefore just an optimization and does not affect the result, unless Exact is set.
+// A partition scans all objects instead if it has not built the index or finds too many entries.
 type Lookup struct {
 	Index object.OID
-	// Spans are ranges of keys, ascending and disjoint. In place of a table's id they begin with Index, or with another index:
-	// the filter accepts an object then that has an entry in any of these. Those that begin with the table's own id are single
-	// objects.
+	// Spans holds ranges of index keys, sorted and disjoint. Each key starts with an index OID in place of a table
+	// ID. If the spans refer to several indexes, the lookup is their union. A span that starts with the table's own
+	// ID selects a single object.
 	Spans []Span
-	// Order is how many keys of the index, from the first, are in the order of Program.OrderBy within Spans, or
-	// with Reverse in the opposite one: the first rows can be found from their end then. 0: none.
+	// Order is the number of leading index keys whose order within Spans matches PushdownExpr.OrderBy, or is its
+	// opposite if Reverse is set. If it is not 0, the partition can find the first rows by scanning from one end of
+	// Spans.
 	Order   int
 	Reverse bool
-	// Nulls, where it is not empty, is from where on in Spans a key is NULL whose NULLs are at the other end of
-	// Program.OrderBy than they are in the index.
+	// Nulls is set if PushdownExpr.OrderBy puts the NULLs of a key at the opposite end from the index. It is the
+	// position in Spans at which that key's NULLs start.
 	Nulls object.ID
-	// Exact, of a Range, says that only objects count that have an entry in Spans, or none that is known.
+	// Exact is only used in a ReadRange. It restricts the range to objects that have an index entry in Spans or
+	// whose index keys are unknown (see index.Unknown).
 	Exact bool
 }
 
-// Chunk is a part of the answer to a Read.
+// ReadChunk is one batch of the response to a Read.
 type Chunk struct {
 	Refusal *Refusal
-	// Err is why the read fails. What that tells of the state counts as read: Revisions,
-	// Print and Upto, where they are wanted, are there as well.
+	// Err is set if the read failed with a SQL error. The error reveals something about the data, so it counts as a
+	// read: Revisions, Fingerprint and StoppedAt are still set if they were requested.
 	Err  *pgerror.Error
-	Rows [][]byte // each as EncodeRow
-	// Absent lists the indexes into Read.Targets of objects that the partition
-	// holds no value of (not those that the filter rejected).
+	Rows [][]byte // encoded result rows
+	// Absent lists the indexes of the Read.Targets that the partition does not have. It does not include objects
+	// that the filter rejected.
 	Absent []int
-	// Cursor continues the read; zero after the last chunk.
+	// Cursor is the handle for fetching the next chunk. It is zero in the last chunk.
 	Cursor Cursor
-	// Scanned counts the objects looked at for this chunk.
+	// Scanned is the number of objects that were examined for this chunk.
 	Scanned int64
-	// Conflict is set where View.Checks has found something changed. There is
-	// nothing else then.
+	// Conflict is set if the validation of StateView.Checks failed. The other fields are then empty.
 	Conflict *Conflict
-	// Revisions, where View.Track wants them, are those of Read.Targets, in the
-	// first chunk; 0 where there is no object. An object of the Overlay has the one
-	// of the object that it replaces.
+	// Revisions holds the revision of each of Read.Targets, or 0 for an object that does not exist. It is only set
+	// in the first chunk, and only if StateView.Track is set. For an object in StateView.Overlay, it is the
+	// revision of the stored object.
 	Revisions []object.Revision
-	// Used is what was used of the same objects; empty: all of them.
+	// Used holds the columns that the read used of each of Read.Targets. If it is empty, the read used all columns.
 	Used []Used
-	// Print, where View.Track wants it, is of the objects in Read.Spans that the
-	// filter accepts, or fails at, as far as the read has come: all chunks so far
-	// together, and without those of the Overlay. Upto is where that ends: the first key, or with
-	// Reverse the last one, that was not looked at; empty where all were.
+	// Fingerprint is set if StateView.Track is set. It covers the objects in Read.Spans for which the filter was
+	// true or failed, over all chunks so far, excluding those in StateView.Overlay. StoppedAt is the first key in
+	// scan order that was not examined, or empty if the scan is complete.
 	Print Fingerprint
 	Upto  object.ID
-	// Looked is the part of Lookup.Spans that Print is about, where the first rows were found from an end of them;
-	// empty: all.
+	// ScannedSpans is the part of IndexLookup.Spans that Fingerprint covers, if an ordered index scan stopped
+	// early. If it is empty, Fingerprint covers all of the spans.
 	Looked []Span
-	// Grant names the locks that View.Lock has got.
+	// Grant identifies the locks that were acquired for StateView.Lock.
 	Grant LockGrant
-	// Changes, where View.Track wants them, are in the first chunk: what View.Since asks for; without it there
-	// is an Index.
+	// Changes is the result of StateView.Since. It is only set in the first chunk, and only if StateView.Track is
+	// set. If Since is zero, only Changes.Index is set.
 	Changes Changes
 }
 
-// Cursor names the rest of a read, which one node holds on a pinned snapshot.
+// Cursor identifies an unfinished read, which one node keeps open on a pinned snapshot.
 type Cursor struct {
 	Node object.NodeID
 	ID   uint64
 }
 
-// IsZero reports whether there is nothing more.
+// IsZero reports whether c is the zero Cursor, which means that the read is complete.
 func (c Cursor) IsZero() bool { return c == Cursor{} }
 
-// Each calls fn with the look-up of each index, until it returns false.
+// Each splits l into one lookup per index and calls fn for each, until fn returns false.
 func (l *Lookup) Each(fn func(*Lookup) bool) {
 	spans := l.Spans
 	if n := len(spans); n == 0 || object.OID(spans[0].Start.Table()) == l.Index && object.OID(spans[n-1].Start.Table()) == l.Index {

@@ -6,23 +6,25 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// RowCheck is a condition of row level security, or of a view WITH CHECK OPTION, that a row must meet for
-// a statement to go on.
+// RowCheck is a condition from row-level security or from a view's WITH CHECK OPTION. The statement fails if a row
+// does not satisfy it.
 type RowCheck struct {
-	// View is whose condition it is; empty: it is one of row level security.
+	// View is the name of the view that the condition comes from. It is empty for a row-level security condition.
 	View string
-	// Policy is whose condition it is; empty where it is that of several policies, or of none.
+	// Policy is the name of the row security policy that the condition comes from. It is empty unless the condition
+	// comes from exactly one policy.
 	Policy string
-	// Existing says that the row is there already, and that ON CONFLICT DO UPDATE would change it.
+	// Existing means that the condition applies to the existing row that ON CONFLICT DO UPDATE would change.
 	Existing bool
 	Cond     expr.Expr
 }
 
-// RefuseRow returns the error of the first check that the row in env does not pass. As in PostgreSQL, NULL does not pass.
+// CheckRowSecurity returns the error for the first check that the row in env fails. As in PostgreSQL, a NULL result
+// counts as failure.
 //
-// A new row is tested against the row security policies (42501). An existing row, which ON CONFLICT DO UPDATE has found, is
-// also tested against the conditions of the views (55000). It may be hidden from the client, so the caller must run this
-// test before it evaluates any of the statement's own expressions on that row.
+// A new row is tested against the row security policies (42501). An existing row, which ON CONFLICT DO UPDATE has
+// found, is also tested against the conditions of the views (55000). That row may be hidden from the client, so the
+// caller must run this test before it evaluates any of the statement's own expressions on it.
 func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) error {
 	for i := range checks {
 		c := &checks[i]
@@ -51,9 +53,9 @@ func RefuseRow(checks []RowCheck, existing bool, env *expr.Env, table string) er
 	return nil
 }
 
-// RefuseInView returns the error of the first view WITH CHECK OPTION that does not show the row in env (44000). As in
-// PostgreSQL, it comes behind the table's constraints, and only for a row that is written. The error names the table, by which
-// the client's node decides who may see the row.
+// CheckViewOptions returns the error (44000) for the first view WITH CHECK OPTION that would not show the row in
+// env. As in PostgreSQL, this check runs after the table's constraints, and only for rows that are written. The
+// error includes the table's name, which the client's node uses to decide whether the client may see the row.
 func RefuseInView(checks []RowCheck, env *expr.Env, t *catalog.Table) error {
 	for i := range checks {
 		c := &checks[i]

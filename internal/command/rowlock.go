@@ -5,19 +5,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// RowLock is the mode of a lock that a transaction takes on an object before it commits:
-// PostgreSQL's row locks.
+// RowLockMode is the mode of a row lock that a transaction takes before it commits. The modes are the same as in
+// PostgreSQL.
 type RowLock uint8
 
-// The modes. They are on the wire: append only.
+// The row lock modes. The values are sent between nodes, so only append new ones.
 const (
-	ForKeyShare    RowLock = iota + 1 // keeps others from deleting it
-	ForShare                          // keeps others from changing it
-	ForNoKeyUpdate                    // that of an UPDATE
-	ForUpdate                         // that of a DELETE and of an INSERT
+	ForKeyShare    RowLock = iota + 1 // blocks deletes by other transactions
+	ForShare                          // blocks updates and deletes by other transactions
+	ForNoKeyUpdate                    // taken by UPDATE
+	ForUpdate                         // taken by DELETE and INSERT
 )
 
-// rowLockConflicts has a bit for each mode that another transaction cannot have meanwhile.
+// rowLockConflicts maps each mode to the bit set of the modes that conflict with it.
 var rowLockConflicts = [...]uint8{
 	ForKeyShare:    1 << ForUpdate,
 	ForShare:       1<<ForUpdate | 1<<ForNoKeyUpdate,
@@ -25,10 +25,10 @@ var rowLockConflicts = [...]uint8{
 	ForUpdate:      1<<ForUpdate | 1<<ForNoKeyUpdate | 1<<ForShare | 1<<ForKeyShare,
 }
 
-// Conflicts reports whether two transactions cannot have these at a time.
+// Conflicts reports whether two transactions cannot hold the modes m and other on the same row at the same time.
 func (m RowLock) Conflicts(other RowLock) bool { return rowLockConflicts[m]&(1<<other) != 0 }
 
-// And returns the mode that keeps others from all that either does.
+// Stronger returns whichever of m and other conflicts with more modes.
 func (m RowLock) And(other RowLock) RowLock {
 	if rowLockConflicts[m]&rowLockConflicts[other] == rowLockConflicts[other] {
 		return m
@@ -36,7 +36,7 @@ func (m RowLock) And(other RowLock) RowLock {
 	return other
 }
 
-// String is how SQL asks for it.
+// String returns the SQL locking clause for the mode.
 func (m RowLock) String() string {
 	switch m {
 	case ForKeyShare:
@@ -51,7 +51,7 @@ func (m RowLock) String() string {
 	return "unknown"
 }
 
-// WriteLock is the mode that a write of this kind takes.
+// WriteLock returns the row lock mode that a write of this kind takes.
 func (k WriteKind) WriteLock() RowLock {
 	if k == Update {
 		return ForNoKeyUpdate
@@ -59,39 +59,39 @@ func (k WriteKind) WriteLock() RowLock {
 	return ForUpdate
 }
 
-// LockRequest asks the leader of a partition for locks, which it keeps in its memory until
-// the transaction named Owner ends. They are a courtesy: what makes history right is what
-// COMMIT checks.
+// LockRequest asks a partition's leader for row locks. The leader keeps them in memory until the transaction Owner
+// ends. Correctness does not rest on these locks alone, but on the validation at COMMIT.
 type LockRequest struct {
 	Owner object.TransactionID
 	Mode  RowLock
 	Wait  LockWait
-	// IDs and Spans are what is to be locked. In a View there are none: it is what the Read
-	// or Write names.
+	// IDs and Spans are the objects and key ranges to lock. In a StateView both are empty, and the request applies
+	// to the objects of the Read or Write.
 	IDs   []object.ID
 	Spans []Span
 }
 
-// RowLocks are objects and ranges that a transaction has locked in one mode.
+// RowLocks lists the objects and key ranges that a transaction has locked in one mode.
 type RowLocks struct {
 	Mode  RowLock
 	IDs   []object.ID
 	Spans []Span
 }
 
-// LockAnswer is the answer to a LockRequest.
+// LockResponse is the response to a LockRequest.
 type LockAnswer struct {
-	// Err is set where nothing was locked: 55P03 where others have locks and Wait is
-	// LockFails, 40P01 where the transaction would wait for itself.
+	// Err is set if nothing was locked. It is 55P03 if there is a conflicting lock and Wait is LockFails, and 40P01
+	// if waiting would cause a deadlock.
 	Err *pgerror.Error
-	// Skipped are indexes of IDs that others have locked, where Wait is LockSkips.
+	// Skipped lists the indexes of the IDs that other transactions have locked. It is only set if Wait is
+	// LockSkips.
 	Skipped []int
 	Grant   LockGrant
 }
 
-// LockGrant names all that a transaction has locked in one group of partitions: who has lost
-// locks there, and gets others, has another one. Zero: nothing is locked.
+// LockGrant is a token that identifies the row locks that a transaction holds in one Raft group. If the transaction
+// loses locks there, any later lock comes with a different token. The zero value means that it holds no locks.
 type LockGrant struct {
-	Term   uint64 // of the leader that keeps them
+	Term   uint64 // Raft term of the leader that keeps the locks
 	Number uint64
 }

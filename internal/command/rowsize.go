@@ -6,15 +6,17 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// MaxRowBytes bounds a stored row; a larger one is refused with 54000. It is part of the meaning of logs.
+// MaxRowBytes is the maximum size of a stored row. Larger rows are rejected with 54000. Changing it would change
+// the outcome of replaying existing logs.
 const MaxRowBytes = 8 << 20
 
-// RowTooBig refuses a row.
+// RowTooBig returns the error for a row that exceeds MaxRowBytes.
 func RowTooBig(bytes int) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", bytes, MaxRowBytes)
 }
 
-// AppendRow is datum.AppendRowLong for a row that is to be stored. One that is far too big is refused before it is made.
+// AppendRow encodes a row for storage with datum.AppendRowLong. It rejects a row that is far above MaxRowBytes
+// without encoding it.
 func AppendRow(stop turns.Stopper, dst []byte, values []datum.Datum) ([]byte, error) {
 	if bytes := datum.TupleBytes(values); bytes > 2*MaxRowBytes {
 		return nil, RowTooBig(int(bytes))

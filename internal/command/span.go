@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Span is a range of object ids, [Start, End), both within one table.
+// Span is the half-open range [Start, End) of object IDs within one table.
 type Span struct {
 	Start object.ID `json:"start"`
 	End   object.ID `json:"end"`
 }
 
-// TableSpan is the range of all objects that a table can have.
+// TableSpan returns the span that covers all possible objects of a table.
 func TableSpan(t object.TableID) Span {
 	start := object.NewID(t, nil)
 	if t == 1<<32-1 {
@@ -26,7 +26,7 @@ func TableSpan(t object.TableID) Span {
 	return Span{Start: start, End: object.NewID(t+1, nil)}
 }
 
-// GroupSpan is where the rows of a group are that a table has.
+// GroupSpan returns the span that covers the rows of a placement group in table t.
 func GroupSpan(t object.TableID, group object.ID) Span {
 	start := object.NewID(t, []byte(group.Key()))
 	return Span{Start: start, End: object.ID(datum.PrefixEnd([]byte(start)))}
@@ -40,8 +40,8 @@ func (s Span) Overlaps(o Span) bool {
 	return s.Start < o.End && o.Start < s.End && s.Start < s.End && o.Start < o.End
 }
 
-// OrderSpans returns the parts of the spans that lie within the table, ascending
-// and without overlap. It does not change its argument.
+// NormalizeSpans clips the spans to table t, sorts them and merges those that overlap or touch. It does not modify
+// its argument.
 func OrderSpans(spans []Span, t object.TableID) []Span {
 	lower := object.NewID(t, nil)
 	upper := object.ID(datum.PrefixEnd([]byte(lower)))
@@ -67,10 +67,11 @@ func OrderSpans(spans []Span, t object.TableID) []Span {
 	return merged
 }
 
-// fewSpans are ordered in a few milliseconds.
+// fewSpans is the number of spans that can be sorted in a few milliseconds.
 const fewSpans = 1 << 13
 
-// OrderSpansLong is OrderSpans for a list that may be long, until stop ends it. The list must never change.
+// NormalizeSpansLong is like NormalizeSpans, but returns early if stop reports an error. The sort may then continue
+// in the background, so the caller must never modify spans afterwards.
 func OrderSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span, error) {
 	if len(spans) <= fewSpans {
 		return OrderSpans(spans, t), nil
@@ -78,10 +79,11 @@ func OrderSpansLong(stop turns.Stopper, spans []Span, t object.TableID) ([]Span,
 	return turns.Aside(stop, func() ([]Span, error) { return OrderSpans(spans, t), nil })
 }
 
-// SeekWork is what it costs to find a span or an object in a store, also where there is nothing, in the units of expr.Env.Spend.
+// SeekWork is the cost of one seek in the store, even if it finds nothing, in the units of expr.Env.Spend.
 const SeekWork = 1 << 10
 
-// AllSpans reports whether something holds for each of OrderSpans. It spends SeekWork for each, unless env is nil.
+// AllSpans reports whether holds returns true for every span in NormalizeSpans(spans, t). It charges SeekWork per
+// span to env, which may be nil.
 func AllSpans(env *expr.Env, spans []Span, t object.TableID, holds func(Span) (bool, error)) (bool, error) {
 	if env == nil {
 		env = new(expr.Env)
@@ -98,10 +100,10 @@ func AllSpans(env *expr.Env, spans []Span, t object.TableID, holds func(Span) (b
 	return err == nil, err
 }
 
-// SpanSet is spans of any tables, ascending, of which none is empty and no two overlap.
+// SpanSet is a sorted list of non-empty, non-overlapping spans. They may belong to different tables.
 type SpanSet []Span
 
-// NewSpanSet makes a set of spans. They are not changed, but may be the set.
+// NewSpanSet returns the SpanSet that covers spans. It does not modify spans, but the result may alias it.
 func NewSpanSet(spans []Span) SpanSet {
 	ordered := true
 	for i, s := range spans {
@@ -123,7 +125,8 @@ func NewSpanSet(spans []Span) SpanSet {
 	return set
 }
 
-// SpansOf is the set of the spans of ranges, until stop ends it. They must never change.
+// SpansOf returns the union of the spans of ranges. It returns early if stop reports an error. The work may then
+// continue in the background, so the caller must never modify ranges afterwards.
 func SpansOf(stop turns.Stopper, ranges []Range) (SpanSet, error) {
 	count := 0
 	for i := range ranges {
@@ -142,7 +145,7 @@ func SpansOf(stop turns.Stopper, ranges []Range) (SpanSet, error) {
 	return turns.Aside(stop, gather)
 }
 
-// from returns the spans that end behind an id.
+// from returns the spans that end after id.
 func (set SpanSet) from(id object.ID) SpanSet {
 	return set[sort.Search(len(set), func(i int) bool { return set[i].End > id }):]
 }
@@ -159,7 +162,8 @@ func (set SpanSet) Overlaps(s Span) bool {
 	return len(rest) > 0 && rest[0].Overlaps(s)
 }
 
-// Cover returns so many spans at most that have all ids of a set of one table, and those between some of its spans.
+// Cover returns a limited number of spans that cover the set, by merging neighboring spans with the gaps between
+// them. The set must belong to one table.
 func (set SpanSet) Cover(most int) []Span {
 	if len(set) <= most {
 		return set

@@ -11,266 +11,268 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// A transaction over several partitions is one Part for each. Prepare has a part
-// checked, locked and staged; the transaction is committed at the moment when the
-// log of every participant holds its yes. Conclude, which follows behind, makes
-// staged effects the objects' values, or drops them. Whoever finds a transaction
-// prepared for too long asks every participant with Resolve.
+// A transaction that spans partitions has one TransactionPart for each and uses two-phase commit. Prepare makes a
+// participant validate its part, take locks and stage its writes. The transaction is committed as soon as every
+// participant has logged a yes vote. Finalize follows asynchronously and applies or discards the staged writes. A
+// node that finds a transaction prepared for too long determines its outcome by sending Resolve to every
+// participant.
 
-// Prepare makes a partition execute its part of a transaction, all or none, and
-// stage what it writes. With one participant there is nothing to wait for: the
-// part is executed and committed at once, in this one entry of the log.
+// Prepare makes a partition execute its part of a transaction atomically and stage the writes. If there is only one
+// participant, the part is executed and committed immediately, in the same log entry.
 //
-// A large part comes in several commands, in order: all but the last have More
-// set, and all but the first Continues. Only the answer to the last is a vote; a
-// partition that has not had it is not prepared.
+// A large part is sent as a series of Prepare commands. All but the last have More set, and all but the first have
+// Continues set. Only the response to the last one is a vote, and the partition is not prepared before then.
 type Prepare struct {
 	Transaction  object.TransactionID
-	Participants []object.PartitionID // ascending
-	// Wait has the command wait in the queue where it meets a lock, in place of
-	// being refused as Locked. The sender holds locks in lesser partitions only.
+	Participants []object.PartitionID // in ascending order
+	// Wait makes the command queue for conflicting locks instead of being rejected with Locked. To avoid deadlocks,
+	// the sender must only hold locks in partitions with lower IDs.
 	Wait bool
-	// Owner, where it is not zero, is the session's transaction: its row locks, which the
-	// leader keeps in its memory, do not stand in the way.
+	// Owner, if not zero, is the session's transaction. Its own row locks, which the leader keeps in memory, do not
+	// block this command.
 	Owner object.TransactionID
-	// Grant, where it is not zero, names locks of the Owner that the client relies on: where
-	// they were lost since, the command is refused as Unlocked. No other term's leader has them.
+	// Grant, if not zero, identifies row locks of Owner that the transaction depends on. If they have been lost,
+	// the command is rejected with LocksLost. A grant is only valid in the Raft term in which it was issued.
 	Grant LockGrant
-	// Relied are the locks that Grant names, or more. The leader adds them to the command that votes, where the transaction
-	// is decided elsewhere, too: the partition keeps them while it is prepared, for the next leader.
+	// DependentLocks lists the locks that Grant identifies, or a superset of them. The leader adds them to the
+	// voting command if other Raft groups also take part in the decision. The partition stores them while the
+	// transaction is prepared, so that a new leader can restore them.
 	Relied    []RowLocks
 	More      bool
 	Continues bool
-	// Placed says that what the Writes create without a location version gets the one that
-	// the oracle assigns in the same entry of the log, which it shares with the partition.
+	// Placed means that the oracle assigns locations in the same log entry (a single-entry commit). Objects that
+	// the Writes create without a location version get the version of that assignment.
 	Placed bool
 	Part   Part
-	// Loaded makes it a command of a Load: these ranges are locked in place of the objects in them.
-	// The Part has only Tables, and Effects that create objects in these ranges. The sender names no
-	// object twice in a transaction. The last command of the transaction has Loaded, too.
+	// BulkLoadSpans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
+	// individual objects. Part may then only contain Tables, and Effects that create objects in these ranges. The
+	// sender must not send an object twice in one transaction. The transaction's last command must also set
+	// BulkLoadSpans.
 	Loaded []Span
-	// Evaluated is set by the partition's leader, where it has evaluated Ranges and Writes
-	// beside the log.
+	// Evaluated is set by the partition's leader if it evaluated Part.Ranges and Part.Writes before proposing the
+	// command.
 	Evaluated *Evaluated
 }
 
-// Evaluated says that the Ranges of a Prepare have been compared, and that its Writes have been
-// computed: what they change is among its Effects, what they have read among its Ranges, and they are
-// gone. The leader has seen to it that nothing which that rests on is changed before it in the log.
+// LeaderEvaluation marks a Prepare that the leader evaluated before proposing it. The leader has validated the
+// Ranges and executed the Writes. It has replaced the Writes with Effects for their changes and with Ranges for
+// their reads. The leader guarantees that no earlier log entry changes the data that the evaluation read.
 type Evaluated struct {
-	// Term is the leader's: in an entry of another term nobody can say so. The command is
-	// refused as Outdated then, and where it meets a lock, as Locked; it does not wait.
+	// Term is the leader's Raft term. The guarantee does not hold in another term, so the command is then rejected
+	// with EvaluationStale. An evaluated command also never waits for a lock, and is rejected with Locked instead.
 	Term uint64
-	// Results are those of the Writes. Large says that rows are missing, which others of its
-	// commands have returned: the answer is not given again.
+	// Results holds the results of the Writes. RowsOmitted means that some result rows are not included because
+	// they came from earlier commands of the same series. The outcome is then not stored for retries.
 	Results []*Result
 	Large   bool
-	// Exclusive locks the Ranges for the transaction alone: more of it is to come.
+	// Exclusive locks the Ranges exclusively instead of shared, because the part is split over several commands.
 	Exclusive bool
-	// Single says that the command was a Write. It has no transaction, and is answered with a
-	// Result.
+	// SingleWrite means that the original command was a plain Write. It has no transaction ID, and its response is
+	// a Result.
 	Single bool
-	// Compared says that the leader has compared the Effects, too, as far as they write nothing or create an object. Those of
-	// objects that exist and are not written are gone, and an object of revision 0 need not be looked for.
+	// Compared means that the leader has also validated the Effects that only read or that create an object. It has
+	// removed the read-only Effects on existing objects, and replicas do not need to check that an object with
+	// revision 0 is absent.
 	Compared bool
 }
 
-// Part is one partition's share of a transaction. What it does is done in the
-// order of the fields.
+// TransactionPart holds the reads and writes of a transaction in one partition. The partition processes the fields
+// in order.
 type Part struct {
-	// Tables are the descriptors that Ranges and Effects were made against; Writes
-	// name their own.
+	// Tables lists the descriptor versions that Ranges and Effects are based on. Each Write carries its own
+	// version.
 	Tables []TableVersion
-	// Ranges are checked, and locked as shared until the transaction is concluded:
-	// nothing is created, changed, deleted, or moved in or out in them.
+	// Ranges are validated and then locked in shared mode until the transaction commits or aborts. During that time
+	// no object in them can be created, updated, deleted or moved.
 	Ranges []Range
-	// Effects are checked against the revisions that the transaction has read;
-	// objects that are only checked are locked as shared, others exclusively.
+	// Effects are validated against the revisions that the transaction read. Objects that were only read are locked
+	// in shared mode, and written objects exclusively.
 	Effects []Effect
-	// Writes are executed as commands are. Objects are locked exclusively; for a
-	// Write with Spans these are locked exclusively as a whole.
+	// Writes are executed like standalone Write commands. Their objects are locked exclusively. A Write with Spans
+	// locks these whole key ranges exclusively.
 	Writes []*Write
 }
 
-// TableVersion names a descriptor.
+// TableVersion identifies one version of a table descriptor.
 type TableVersion struct {
 	Table  object.TableID
 	Schema object.SchemaVersion
 }
 
-// EffectKind says what a transaction does to an object that it has read.
+// EffectKind specifies what a transaction does to an object that it has read.
 type EffectKind uint8
 
-// The kinds of Effect. They are in logs: append only.
+// The kinds of Effect. The values are stored in logs, so only append new ones.
 const (
-	EffectNone   EffectKind = iota // it is checked only
-	EffectPut                      // Target.Row is its row from now on
-	EffectDelete                   // it is deleted
+	EffectNone   EffectKind = iota // the object was only read and must be validated
+	EffectPut                      // Target.Row becomes the object's row
+	EffectDelete                   // the object is deleted
 )
 
-// Effect is what a transaction has read, and does to one object. Revision is
-// that of the object when it was read; 0 says that there was none.
+// Effect records a transaction's read of one object and its write, if any. Revision is the revision that the
+// transaction read, or 0 if the object did not exist.
 type Effect struct {
 	Target
 	Kind     EffectKind
 	Revision object.Revision
-	// Used, of one that is checked only, allows for another revision.
+	// Used is only valid with EffectNone. It lets validation succeed despite a different revision, if the used
+	// columns are unchanged.
 	Used Used
 }
 
-// Used is what a transaction has used of an object that it has read by its key, and that exists: some
-// columns, perhaps none, whose values have this sum. With Sum 0 it is all of the object.
+// UsedColumns records which columns a transaction used from an existing object that it read by key. Columns may be
+// empty. Sum is a checksum of the columns' values. If Sum is 0, the whole object was used.
 type Used struct {
 	Columns datum.Columns
 	Sum     uint64
 }
 
-// UsedSum is the sum of a row in which the columns that are not used are NULL. It is part of what a Prepare means, so it is
-// the same on each replica and in each version. The row is encoded into room.
+// UsedSum computes UsedColumns.Sum for a row whose unused columns are NULL. The outcome of a Prepare depends on it,
+// so it must be the same on every replica and in every version. room is a scratch buffer for the encoded row.
 func UsedSum(stop turns.Stopper, row []datum.Datum, room []byte) (sum uint64, encoded []byte, err error) {
 	encoded, err = datum.AppendRowLong(stop, room[:0], row)
 	return max(xxhash.Sum64(encoded), 1), encoded, err
 }
 
-// Equal reports whether two are the same.
+// Equal reports whether u and o have the same columns and checksum.
 func (u Used) Equal(o Used) bool { return u.Sum == o.Sum && slices.Equal(u.Columns, o.Columns) }
 
-// Range is what a transaction has read of key ranges: a fingerprint of the
-// objects in Spans that Filter accepts.
+// ReadRange records a transaction's scan of key ranges, for validation. It holds a fingerprint of the objects in
+// Spans that passed the filter.
 type Range struct {
 	Table   object.TableID
 	Spans   []Span
-	Program []byte // only its Filter counts; empty means all
+	Program []byte // encoded; only its Filter is used, and empty matches all
 	Context Context
 	Print   Fingerprint
-	Lookup  *Lookup // as that of Read
-	// Home is that of Read: no other partition was read, so this one still has to be the home of all objects in Spans.
+	Lookup  *Lookup // same meaning as Read.Lookup
+	// Home is copied from Read.Home. The transaction read no other partition, so this one must still be the home of
+	// all objects in Spans.
 	Home bool
 }
 
-// Fingerprint tells whether what a read has found in its key ranges is the same
-// still. The partition that makes it compares it.
+// Fingerprint summarizes the objects that a read found in its key ranges, in order to detect later changes. Only
+// the partition that computed it compares it.
 type Fingerprint struct {
-	// Count is the number of objects, Sum the sum of hashes of their ids and
-	// revisions.
+	// Count is the number of objects. Sum is the sum of the hashes of their IDs and revisions.
 	Count int64
 	Sum   uint64
-	// Index is the last log entry that the state which was read contains: where the
-	// table has not changed since, there is nothing to compare.
+	// Index is the last log entry that had been applied to the state that was read. If the table has not changed
+	// since then, the comparison can be skipped.
 	Index uint64
 }
 
-// Assigned is the oracle's answer to an assignment in an entry that it shares with
-// partitions.
+// AssignResult is the oracle's response to a location assignment that shares a log entry with partition commands (a
+// single-entry commit).
 type Assigned struct {
-	// Version is that of all locations, which are new; 0 where some id has one already, or
-	// cannot get one: none was given then.
+	// Version is the location version of all newly assigned locations. It is 0 if any ID already has a location or
+	// cannot get one. In that case nothing was assigned.
 	Version object.LocationVersion
 }
 
-// Vote is the answer to a Prepare. It is a yes where the first
-// three fields are nil.
+// Vote is the response to a Prepare. It is a yes vote if Rejection, Err and Conflict are all nil.
 type Vote struct {
-	// Refusal is set where the part was not executed. It holds no locks then, but
-	// for those of earlier commands of the same transaction (Prepare.Continues).
+	// Rejection is set if the part was not executed. The transaction then holds no locks in the partition, except
+	// those from its earlier commands (see Prepare.Continues).
 	Refusal *Refusal
-	// Err is set where a Write failed as a statement fails. No locks are held.
+	// Err is set if a Write failed with a SQL error. No locks are held.
 	Err *pgerror.Error
-	// Conflict is set where something that the transaction has read has changed. No
-	// locks are held.
+	// Conflict is set if data that the transaction read has changed. No locks are held.
 	Conflict *Conflict
-	// Results are those of Part.Writes. A Write with Spans that has reached the bound
-	// of one log entry has Rest: the sender continues with it.
+	// Results holds one result per element of TransactionPart.Writes. If a Write with Spans reached the work limit
+	// of one log entry, its Result.Rest is set and the sender must continue with those ranges.
 	Results []*Result
-	// InPlace says that the objects of a load were written in their places, as the next ones of the table will be. That
-	// costs a fraction of what it costs to stage them.
+	// InPlace means that the objects of a bulk load were written directly to their final keys, and that further
+	// objects of this table will be as well. This is much cheaper than staging them.
 	InPlace bool
 }
 
 // Yes reports whether the part can be committed.
 func (v *Vote) Yes() bool { return v.Refusal == nil && v.Err == nil && v.Conflict == nil }
 
-// Conflict says what a transaction has read that has changed since.
+// Conflict identifies data that a transaction read and that has since changed.
 type Conflict struct {
-	// ID is the object; empty where a range of Table has changed.
+	// ID is the changed object. It is empty if a key range of Table has changed.
 	ID    object.ID
 	Table object.TableID
 }
 
-// Conclude ends transactions. It is idempotent, and says nothing of transactions
-// that the partition does not know. A transaction that is committed has to have
-// been prepared everywhere; the partition remembers it until it is forgotten.
+// Finalize commits or aborts transactions. It is the second phase of two-phase commit. It is idempotent and ignores
+// transactions that the partition does not know. A transaction may only be committed after all participants have
+// prepared it. The partition remembers a committed transaction until it is listed in Forget.
 type Conclude struct {
 	Commit []object.TransactionID
 	Abort  []object.TransactionID
-	// Forget names transactions that every participant has concluded.
+	// Forget lists transactions that every participant has finalized.
 	Forget []object.TransactionID
-	// Objects bounds the effects that are carried out; 0: some thousands.
+	// Objects limits the number of staged effects that the command applies. If it is 0, the limit is a few
+	// thousand.
 	Objects int
 }
 
-// Concluded is the answer to a Conclude.
+// FinalizeResult is the response to a Finalize.
 type Concluded struct {
-	// Rest names transactions whose staged effects are more than one log entry may
-	// write: conclude them again. They stay locked until then.
+	// Rest lists the transactions that have more staged effects than one log entry can apply. The sender must
+	// finalize them again, and they keep their locks until then.
 	Rest []object.TransactionID
 }
 
-// Resolve asks what became of a transaction. One that is not prepared never will
-// be: it is aborted by the question.
+// Resolve asks a participant for the state of a transaction. If the transaction is not prepared there yet, Resolve
+// aborts it so that it never will be.
 type Resolve struct {
 	Transaction object.TransactionID
 }
 
-// Resolution is the answer to a Resolve.
+// ResolveResult is the response to a Resolve.
 type Resolution struct {
 	State TransactionState
 }
 
-// TransactionState is what a partition knows of a transaction.
+// TransactionState is the state of a transaction in one partition.
 type TransactionState uint8
 
-// The states of a transaction in a partition. They are in logs: append only.
+// The transaction states. The values are stored in logs, so only append new ones.
 const (
 	TransactionUnknown   TransactionState = iota
-	TransactionPreparing                  // some of its parts have come
+	TransactionPreparing                  // some of its Prepare commands have arrived
 	TransactionPrepared
 	TransactionCommitted
 	TransactionAborted
-	TransactionLocking // a session has row locks, in the leader's memory: never in a log
+	TransactionLocking // it only holds row locks in the leader's memory; never logged
 )
 
-// LockMode says what a lock keeps others from.
+// LockMode is the mode of a replicated lock that a Prepare takes. For the locks in the leader's memory, see
+// RowLockMode.
 type LockMode uint8
 
-// The modes of locks, from weak to strong. They are in logs: append only.
+// The lock modes, from weak to strong. The values are stored in logs, so only append new ones.
 const (
-	// LockShared keeps others from changing the object.
+	// LockShared prevents other transactions from changing the object.
 	LockShared LockMode = iota + 1
-	_                   // was that of a session's locks
-	// LockExclusive is that of a prepared change: reads wait for its outcome.
+	_                   // retired; was used for session locks
+	// LockExclusive protects a prepared write. Reads wait for the transaction's outcome.
 	LockExclusive
-	// LockLoading is that of a Load that is not prepared yet: nobody else gets a lock, but reads go on.
+	// LockBulkLoad is held by a BulkLoad that is not prepared yet. It blocks all other locks, but not reads.
 	LockLoading
 )
 
-// LockWait says what a LockRequest does where it meets another lock.
+// LockWaitPolicy specifies what a LockRequest does if there is a conflicting lock.
 type LockWait uint8
 
-// The ways of waiting. They are on the wire: append only.
+// The wait policies. The values are sent between nodes, so only append new ones.
 const (
-	LockWaits LockWait = iota // in the queue
-	LockFails                 // it fails with 55P03
-	LockSkips                 // the object is left out
+	LockWaits LockWait = iota // wait in the queue
+	LockFails                 // NOWAIT: fail with 55P03
+	LockSkips                 // SKIP LOCKED: skip the object
 )
 
-// Withdraw takes a command of the same sender that waits in the queue out of it, or sees to it
-// that one that has not come yet is not executed: the outcome is a refusal as Withdrawn.
-// Where it was executed nothing happens.
+// CancelCommand cancels an earlier command from the same sender. It removes that command from the lock queue, or
+// prevents its execution if it has not arrived yet. The command's outcome is then a rejection with Cancelled. If
+// the command was already executed, nothing happens.
 type Withdraw struct {
 	Command object.CommandID
-	// Waiting has it leave alone a command that does not wait: that may be under way, for as long as
-	// it takes.
+	// OnlyIfWaiting only cancels the command if it is waiting in the queue. A command that is still in flight is
+	// not affected, however long it takes.
 	Waiting bool
 }
 
@@ -279,163 +281,164 @@ func (*Conclude) body() {}
 func (*Resolve) body()  {}
 func (*Withdraw) body() {}
 
-// Overlaid is an object as a transaction sees it by its own writes: Row nil
-// means that it has deleted it.
+// OverlayObject is a transaction's uncommitted write to one object. Row is nil if the transaction has deleted the
+// object.
 type Overlaid struct {
 	ID  object.ID
 	Row []byte
-	// Version is the location version that it has, or will have.
+	// Version is the location version that the object has, or will have.
 	Version object.LocationVersion
 }
 
-// Evaluate computes what a Write would do, and changes nothing. It is answered
-// outside the log, like a Read.
+// EvaluateRequest asks a partition to compute the effects of a Write without applying them. Like a Read, it does
+// not go through the log.
 type Evaluate struct {
 	Write *Write
 	View  View
 }
 
-// Evaluation is the answer to an Evaluate.
+// EvaluateResult is the response to an EvaluateRequest.
 type Evaluation struct {
 	Refusal *Refusal
-	// Err is why the Write would fail. What that tells of the state counts as read:
-	// Effects and Print are what it rests on, and of Result there is only Rest.
+	// Err is the SQL error with which the Write would fail. The error reveals something about the data, so it
+	// counts as a read: Effects and Fingerprint describe the data that it depends on. In Result, only Rest is set.
 	Err      *pgerror.Error
-	Conflict *Conflict // of View.Checks
-	// Result is what the Write would have answered, Rest included.
+	Conflict *Conflict // set if the validation of StateView.Checks failed
+	// Result is the result that the Write would have returned, including Rest.
 	Result *Result
-	// Effects are what it would do to objects, and what it has read of those that
-	// it names by Targets: a target that it would leave alone is of EffectNone.
+	// Effects lists the changes that the Write would make and the revisions that it read. A target that it would
+	// not change is listed with EffectNone.
 	Effects []Effect
-	// Print is of the objects in Write.Spans (up to Result.Rest) that the filter
-	// accepts, without the View's own objects.
+	// Fingerprint covers the objects in Write.Spans, up to Result.Rest, that pass the filter. It excludes the
+	// objects in StateView.Overlay.
 	Print Fingerprint
-	// Grant names the locks that View.Lock has got.
+	// Grant identifies the locks that were acquired for StateView.Lock.
 	Grant LockGrant
-	// Changes are what View.Since asks for; without it there is an Index.
+	// Changes is the result of StateView.Since. If Since is zero, only Changes.Index is set.
 	Changes Changes
-	// KeyBytes is how long the entries in indexes can be that the effects write and remove. It is for the partition's
-	// leader, and not encoded.
+	// KeyBytes is an upper bound on the size of the index entries that the effects add and remove. Only the
+	// partition's leader uses it, and it is not encoded.
 	KeyBytes int
 }
 
-// View is the state that a read sees, where it is not simply the newest.
+// StateView selects the state that a read sees, and the validation and locking that accompany the read. The zero
+// value is a plain read of the latest state.
 type View struct {
-	// Pin names a snapshot that was pinned; zero means the newest state.
+	// Pin selects a pinned snapshot. The zero value selects the latest state.
 	Pin Pin
-	// Include lists the transactions that are prepared in the pinned snapshot and
-	// count as committed in it. The others that are prepared do not.
+	// Include lists the transactions that are prepared in the pinned snapshot and must be treated as committed.
+	// Other prepared transactions are invisible.
 	Include []object.TransactionID
-	// Outgoing lists moves whose objects have left the pinned snapshot, and have not
-	// arrived in that of their destination: they count as being here.
+	// Outgoing lists the moves whose objects have left this pinned snapshot but are not in the destination's
+	// snapshot. The read treats these objects as still being in this partition.
 	Outgoing []object.LocationVersion
-	// Overlay holds objects in place of those of the state, ascending by id, each in
-	// the Read's table. The partition takes all of them for its own.
+	// Overlay holds uncommitted writes that override the stored objects. They are sorted by ID and belong to the
+	// table that is read. The partition assumes that it owns all of them.
 	Overlay []Overlaid
-	// Track has the read tell what a transaction has to check later: revisions
-	// and a Fingerprint.
+	// Track makes the read return the revisions and the Fingerprint that the transaction needs for later
+	// validation.
 	Track bool
-	// Checks is compared with the state that is read, in the same instant: its Ranges
-	// and Effects (all of EffectNone).
+	// Checks holds earlier reads, as Ranges and as Effects of kind EffectNone. They are validated against the same
+	// state that this read sees.
 	Checks *Part
-	// Since, with Track, has the read tell what has changed until its state, beside what is compared.
+	// Since makes the read also list the objects that changed between an earlier state and the state that it sees.
+	// It requires Track.
 	Since Since
-	// Lock has the objects that are named locked, in the newest state, before it is read: so
-	// it is as nobody changes it any more. A refusal or an error does not take locks back.
+	// Lock makes the partition lock the request's objects before it reads the latest state, so that other
+	// transactions cannot change the result. The locks are kept even if the request is rejected or fails.
 	Lock *LockRequest
 }
 
-// Since asks which objects of a partition have changed.
+// ChangeQuery asks a partition which objects have changed since an earlier read.
 type Since struct {
-	Index uint64 // Changes.Index of the state from which on it is asked; 0: it is not
-	Most  int    // more are not listed
+	Index uint64 // ChangeList.Index of the earlier read; 0 for no query
+	Most  int    // maximum number of objects to list
 }
 
-// Changes tells what has changed in a partition, to who has read in it before.
+// ChangeList is the result of a ChangeQuery.
 type Changes struct {
-	// Index is what Since.Index is the next time: a log entry that the state which was read contains; 0:
-	// nothing can be said of changes since it.
+	// Index is the value to pass as ChangeQuery.Index next time. It is a log entry that had been applied to the
+	// state that was read. It is 0 if the partition cannot report changes since that state.
 	Index uint64
-	// All says that anything may have changed since Since.Index. Otherwise Objects are those that may
-	// have: an id with an empty key stands for a table, or for the groups of that number.
+	// All means that anything may have changed since ChangeQuery.Index. Otherwise Objects lists the objects that
+	// may have changed. An ID with an empty key stands for a whole table, or for all placement groups with that ID.
 	All     bool
 	Objects []object.ID
 }
 
-// Validate asks whether what a transaction has read in a partition is as it was.
+// ValidateRequest asks a partition whether the data that a transaction read there is unchanged.
 type Validate struct {
-	Part  Part // Ranges and Effects are compared; Writes do not matter
+	Part  Part // Ranges and Effects are validated; Writes are ignored
 	Since Since
 }
 
-// Validation is the answer to a Validate.
+// ValidateResult is the response to a ValidateRequest.
 type Validation struct {
-	Vote    // on the part
+	Vote    // the verdict on ValidateRequest.Part
 	Changes Changes
 }
 
-// Transaction is what a client of the partitions wants done in several of them, all
-// or none.
+// Transaction describes the reads and writes that a coordinator commits atomically across partitions.
 type Transaction struct {
 	Parts []Share
-	// Owner is the session's transaction, whose row locks do not stand in the way.
+	// Owner is the session's transaction. Its own row locks do not block the commit.
 	Owner object.TransactionID
-	// Load is what it creates beside that; nil: nothing. Each partition that may get some of it has a part.
+	// BulkLoad holds additional objects to create, or is nil. Every partition that may receive some of them must be
+	// listed in Parts.
 	Load *Load
 }
 
-// Load is new objects, more than fit into memory. Partitions stage them piece by piece, under locks of
-// key ranges, so that they keep nothing in memory for each.
+// BulkLoad is a stream of new objects that may be too large for memory. Partitions stage the objects in batches
+// under key range locks, so they need no memory per object.
 type Load struct {
-	// Spans contain all of the objects.
+	// Spans covers all objects of the bulk load.
 	Spans []Span
-	// Stream calls stage with all objects, some thousands at a time, as Effects. The votes are in the order of the
-	// parts; a part that gets no yes was not staged, and may be sent again, or elsewhere. An error, also one of stage, ends
-	// the attempt without effect. Stream is called once for each attempt.
+	// Stream passes all objects to stage as Effects, a few thousand at a time. It is called once per commit
+	// attempt. stage returns one vote per part, in order. A part without a yes vote was not staged, and may be
+	// resent to the same or another partition. Any error, including one from stage, aborts the attempt.
 	Stream func(stage Stage) error
 }
 
-// Stage has partitions stage parts of a Load.
+// StageFunc sends one batch of a BulkLoad to the partitions to be staged.
 type Stage func(parts []Share) ([]*Vote, error)
 
-// Share is the part of one partition.
+// ParticipantPart is a TransactionPart together with the partition that it is for.
 type Share struct {
 	Partition object.PartitionID
 	Part      Part
 	Grant     LockGrant // see Prepare.Grant
 }
 
-// Pin names a snapshot that a node holds of a partition; zero is none.
+// SnapshotPin identifies a snapshot of a partition that a node keeps open. The zero value refers to no snapshot.
 type Pin struct {
 	Node object.NodeID
 	ID   uint64
 }
 
-// Pinned is what a node tells of a snapshot that it has pinned.
+// PinnedSnapshot describes a snapshot that a node has pinned.
 type Pinned struct {
 	Pin   Pin
 	Index uint64 // the last log entry that the snapshot contains
-	// Transactions are those that the snapshot knows: prepared, or committed and
-	// not forgotten.
+	// Transactions lists the transactions that are prepared in the snapshot, or committed and not yet forgotten.
 	Transactions []PinnedTransaction
-	// Outgoing are moves whose objects have left and that are not settled.
+	// Outgoing lists the moves whose objects have left the partition and that have not been cleaned up yet.
 	Outgoing []PinnedMove
 }
 
-// PinnedTransaction is a transaction in a pinned snapshot.
+// PinnedTransaction is the state of a transaction in a pinned snapshot.
 type PinnedTransaction struct {
 	ID           object.TransactionID
 	State        TransactionState // prepared or committed
 	Participants []object.PartitionID
 }
 
-// PinnedMove is a move in a pinned snapshot.
+// PinnedMove is an outgoing move in a pinned snapshot.
 type PinnedMove struct {
 	Move object.LocationVersion
 	To   object.PartitionID
 }
 
-// String names the state.
+// String returns the name of the state.
 func (s TransactionState) String() string {
 	names := [...]string{"unknown", "preparing", "prepared", "committed", "aborted", "locking"}
 	if int(s) < len(names) {
@@ -444,7 +447,7 @@ func (s TransactionState) String() string {
 	return "unknown"
 }
 
-// String names the mode.
+// String returns the name of the mode.
 func (m LockMode) String() string {
 	names := [...]string{"none", "shared", "unknown", "exclusive", "loading"}
 	if int(m) < len(names) {

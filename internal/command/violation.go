@@ -6,14 +6,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Violation is what no object of a table may be once its descriptor is changed.
+// ViolationQuery finds existing rows that would violate a table's new descriptor. If any row matches Filter, the
+// schema change fails with Err.
 type Violation struct {
-	Filter expr.Expr // nil: any object
+	Filter expr.Expr // nil matches every row
 	Err    *pgerror.Error
 }
 
-// Violations lists what has to be looked for before a change of a table may become public. t is the
-// new descriptor.
+// Violations returns the queries that must find no rows before the change c is published. t is the new descriptor.
 func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 	var list []Violation
 	for _, i := range c.Empty {
@@ -41,14 +41,16 @@ func Violations(t *catalog.Table, c *catalog.Change) ([]Violation, error) {
 	return list, nil
 }
 
-// ContainsNulls is the error of a change of a table whose rows have NULL in a column that is to be NOT NULL: 23502.
+// ContainsNulls returns the error (23502) for a schema change that makes a column NOT NULL although it contains
+// NULLs.
 func ContainsNulls(t *catalog.Table, column string) *pgerror.Error {
 	err := ConstraintError(pgerror.NotNullViolation, t, "", "column \"%s\" of relation \"%s\" contains null values", column, t.Name)
 	err.Column = column
 	return err
 }
 
-// CheckBroken is the error of a change of a table that has a row which breaks a CHECK constraint: 23514.
+// CheckViolated returns the error (23514) for a schema change that adds a CHECK constraint that an existing row
+// violates.
 func CheckBroken(t *catalog.Table, name string) *pgerror.Error {
 	return ConstraintError(pgerror.CheckViolation, t, name, "check constraint \"%s\" of relation \"%s\" is violated by some row", name, t.Name)
 }

@@ -1,10 +1,11 @@
-// Package crashpoint lets tests of whole clusters end or stop a process at a step of
-// what the oracle's leader drives.
+// Package crashpoint lets cluster tests kill or suspend the oracle's leader at a chosen step of a move or a schema
+// change.
 //
-// A step is named by the command that is sent, or the entry that is logged, in it:
-// crashpoint.Before and After stand around both. In every ordinary binary they are empty,
-// and the compiler removes them. In a binary with the build tag fault the environment
-// variable FAULT_STEP names a file. While that holds "kill after Depart", the process
-// ends itself after the next Depart, as kill -9 would; with "stop" it stops itself. The
-// file is removed before, so that it happens once.
+// A step either sends a command or proposes a log entry, and is named after that value's Go type. The oracle calls
+// Before and After around each step. In a normal build both functions are empty, and the compiler removes the
+// calls.
+//
+// With the build tag fault, the environment variable FAULT_STEP names a control file. If that file contains "kill
+// after Depart", the process sends itself SIGKILL after the next Depart. With "stop" instead of "kill", it sends
+// SIGSTOP. The process deletes the file first, so the fault happens only once.
 package crashpoint

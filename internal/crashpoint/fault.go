@@ -9,14 +9,13 @@ import (
 	"syscall"
 )
 
-// variable is the environment variable that names the file which says where the process
-// is to end.
+// controlFileEnv is the environment variable that holds the path of the control file.
 const variable = "FAULT_STEP"
 
-// Before says that a command is about to be sent, or an entry to be logged.
+// Before marks the point just before a command is sent or a log entry is proposed.
 func Before(what any) { at("before", what) }
 
-// After says that it was.
+// After marks the point just after a command was sent or a log entry was proposed.
 func After(what any) { at("after", what) }
 
 func at(when string, what any) {
@@ -31,7 +30,7 @@ func at(when string, what any) {
 	how, step, _ := strings.Cut(strings.TrimSpace(string(wanted)), " ")
 	_, name, _ := strings.Cut(fmt.Sprintf("%T", what), ".")
 	if step != when+" "+name || os.Remove(path) != nil {
-		return // the latter: another goroutine was faster
+		return // if Remove fails, another goroutine has triggered the fault
 	}
 	signal := syscall.SIGKILL
 	if how == "stop" {

@@ -2,8 +2,8 @@
 
 package crashpoint
 
-// Before says that a command is about to be sent, or an entry to be logged.
+// Before marks the point just before a command is sent or a log entry is proposed. It does nothing in this build.
 func Before(any) {}
 
-// After says that it was.
+// After marks the point just after a command was sent or a log entry was proposed. It does nothing in this build.
 func After(any) {}

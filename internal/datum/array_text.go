@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// appendArrayText writes {..}, with the bounds in front where one is not 1.
+// appendArrayText appends an array literal {...}. It is preceded by explicit bounds if any lower bound is not 1.
 func appendArrayText(dst []byte, a *Array, t Type, f *Format, m Meter) []byte {
 	if len(a.Elems) == 0 {
 		return append(dst, "{}"...)
@@ -70,7 +70,7 @@ func appendArrayLevel(dst []byte, dims []Dim, elems []Datum, elem Type, f *Forma
 	return append(dst, '}')
 }
 
-// quoteElement quotes the text behind start where an array's syntax needs it.
+// quoteElement quotes dst[start:] if the array syntax requires it.
 func quoteElement(dst []byte, start int, m Meter) []byte {
 	s := dst[start:]
 	for len(s) > meterBytes && !slices.ContainsFunc(s[:meterBytes], quotesElement) {
@@ -88,7 +88,7 @@ func quotesElement(c byte) bool {
 	return c == '"' || c == '\\' || c == '{' || c == '}' || c == ',' || isSpace(c)
 }
 
-// quote puts the text behind start in quotes, with escape before each quote in it, and with its backslashes doubled.
+// quote wraps dst[start:] in double quotes. It puts escape before each embedded quote and doubles each backslash.
 func quote(dst []byte, start int, escape byte, m Meter) []byte {
 	text, pace := string(dst[start:]), pace{meter: m}
 	dst = append(dst[:start], '"')
@@ -104,19 +104,19 @@ func quote(dst []byte, start int, escape byte, m Meter) []byte {
 	return append(dst, '"')
 }
 
-// arrayParser reads the text of an array.
+// arrayParser parses an array literal.
 type arrayParser struct {
 	text string
 	pos  int
 	elem Type
 	f    *Format
 
-	dims  [MaxDims]int32 // length of each level, -1 while not known
-	depth int            // of the elements, 0 while not known
+	dims  [MaxDims]int32 // length of each dimension; -1 until known
+	depth int            // number of dimensions; 0 until the first element is seen
 	elems []Datum
-	grown int // see MaxGrowth
-	told  int // of pos, to the meter
-	// err is the first error of an element; errors of the syntax come before it.
+	grown int // total growth of the numerics; see MaxNumericGrowth
+	told  int // position up to which the meter has been charged
+	// err is the first error from parsing an element. Syntax errors in the array take precedence over it.
 	err error
 }
 
@@ -131,7 +131,7 @@ func (p *arrayParser) space() {
 	}
 }
 
-// peek is the next character; 0 at the end.
+// peek returns the next byte, or 0 at the end of the input.
 func (p *arrayParser) peek() byte {
 	if p.pos < len(p.text) {
 		return p.text[p.pos]
@@ -171,7 +171,7 @@ func parseArrayText(s string, elem Type, f *Format) (Datum, error) {
 	return p.finish(bounds)
 }
 
-// finish checks the bounds that stand in front, if any, against the content.
+// finish builds the array, after checking any explicit bounds against its contents.
 func (p *arrayParser) finish(bounds []Dim) (Datum, error) {
 	if len(p.elems) == 0 {
 		if bounds != nil {
@@ -198,7 +198,7 @@ func (p *arrayParser) finish(bounds []Dim) (Datum, error) {
 	return d, d.Measure(p.f.meter())
 }
 
-// bounds reads "[1:2][0:3]=", or nothing.
+// bounds parses optional explicit bounds, such as "[1:2][0:3]=".
 func (p *arrayParser) bounds() ([]Dim, error) {
 	var dims []Dim
 	for p.peek() == '[' {
@@ -247,11 +247,11 @@ func tooManyDims(n int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "number of array dimensions (%d) exceeds the maximum allowed (%d)", n, MaxDims)
 }
 
-// MaxGrowth bounds, in bytes, by how much the great numbers of one array
-// ("1e100000") may be longer than their input.
+// MaxNumericGrowth limits by how many bytes the numerics of one array may exceed the size of their input. A short
+// input such as "1e100000" expands to a large value.
 const MaxGrowth = 4 << 20
 
-// grown is by how much a value is longer than its input of the given size.
+// numericGrowth returns by how many bytes a numeric exceeds the size of its input. It returns 0 for other kinds.
 func grown(d Datum, size int) int {
 	if d.kind != KindNumeric {
 		return 0
@@ -279,12 +279,12 @@ func (p *arrayParser) integer() (int64, bool) {
 	return n, err == nil
 }
 
-// level reads "{...}" that is nested depth deep.
+// level parses a "{...}" at the given nesting depth.
 func (p *arrayParser) level(depth int) error {
 	if depth >= MaxDims {
 		return tooManyDims(depth + 1)
 	}
-	p.pos++ // the brace
+	p.pos++ // skip the opening brace
 	count := int32(0)
 	p.space()
 	if depth > 0 && p.peek() == '}' {
@@ -319,7 +319,7 @@ func (p *arrayParser) level(depth int) error {
 	return nil
 }
 
-// unexpected complains of what stands where an element may not.
+// unexpected returns a syntax error for the input at the current position.
 func (p *arrayParser) unexpected(detail string) error {
 	switch c := p.peek(); {
 	case p.pos >= len(p.text):
@@ -356,7 +356,7 @@ func (p *arrayParser) element(depth int) error {
 	if p.elems = append(p.elems, d); p.pos-p.told > meterBytes || len(p.elems)%256 == 0 {
 		if m := p.f.meter(); m != nil {
 			work := 8 * int64(p.pos-p.told)
-			if p.elem.IsFloat() { // the smallest ones take as long as a hundred others
+			if p.elem.IsFloat() { // very small floats take a hundred times longer to parse
 				work *= 8
 			}
 			if err := m.Spend(work); err != nil {
@@ -369,7 +369,7 @@ func (p *arrayParser) element(depth int) error {
 	return checkGrown(p.grown)
 }
 
-// grow makes room for one more element.
+// grow ensures capacity for one more element.
 func (p *arrayParser) grow() (err error) {
 	n := len(p.elems)
 	if err := CheckElements(n + 1); err != nil || n < cap(p.elems) {
@@ -383,13 +383,13 @@ func (p *arrayParser) grow() (err error) {
 	return err
 }
 
-// elementText reads an element's text without quotes and escapes.
+// elementText reads one element and removes its quotes and escapes.
 func (p *arrayParser) elementText() (text string, quoted bool, err error) {
 	if p.peek() == '"' {
 		return p.quotedText()
 	}
 	var b []byte
-	end := 0 // behind the last character that is no white space
+	end := 0 // length of b without trailing whitespace
 	pace := pace{meter: p.f.meter()}
 	for p.pos < len(p.text) {
 		if err := pace.reached(len(b)); err != nil {

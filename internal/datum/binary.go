@@ -7,11 +7,11 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// AppendBinary appends PostgreSQL's binary format of a value of the type. For
-// NULL it appends nothing.
+// AppendBinary appends d, a value of type t, in PostgreSQL's binary format. For NULL it appends nothing.
 func AppendBinary(dst []byte, d Datum, t Type) []byte { return AppendBinaryLong(dst, d, t, nil) }
 
-// AppendBinaryLong is AppendBinary for values that may be long; see Spent.
+// AppendBinaryMetered is like AppendBinary, but charges m for long values. If m fails, the output is incomplete.
+// Use ChargeBytes to check for that.
 func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
 	switch d.kind {
 	case KindBool:
@@ -76,7 +76,7 @@ func AppendBinaryLong(dst []byte, d Datum, t Type, m Meter) []byte {
 	return dst
 }
 
-// Signs of a numeric in the binary format.
+// Values of the sign field in the binary format of a numeric.
 const (
 	numericPositive      = 0x0000
 	numericNegative      = 0x4000
@@ -85,8 +85,8 @@ const (
 	numericMinusInfinity = 0xf000
 )
 
-// appendNumericBinary: number of digits to the base 10000, weight of the first,
-// sign, display scale, digits.
+// appendNumericBinary appends the number of base-10000 digits, the weight of the first digit, the sign, the display
+// scale and the digits.
 func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
 	head := func(ndigits, weight int, sign uint16, scale int) {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(ndigits))
@@ -111,7 +111,7 @@ func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
 	var buf [48]byte
 	digits := appendDigits(buf[:0], &d.Coeff, m)
 	scale := Scale(d)
-	// lead zeros make the digits before the point a multiple of four.
+	// Pad with lead zeros so that the number of digits before the decimal point is a multiple of four.
 	whole := len(digits) - scale
 	lead := (4 - whole%4) % 4
 	if whole%4 < 0 {
@@ -143,8 +143,8 @@ func appendNumericBinary(dst []byte, d *apd.Decimal, m Meter) []byte {
 	return dst
 }
 
-// appendArrayBinary: dimensions, whether there are NULLs, element type, length
-// and lower bound of each dimension, elements with their lengths.
+// appendArrayBinary appends the number of dimensions, a has-NULLs flag, the element type, the length and lower
+// bound of each dimension, and the length-prefixed elements.
 func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
 	elem := a.Elem
 	if e, ok := t.Elem(); ok && e.OID == elem.OID {
@@ -177,7 +177,7 @@ func appendArrayBinary(dst []byte, a *Array, t Type, m Meter) []byte {
 	return dst
 }
 
-// appendSizedBinary appends the length of a value, -1 for NULL, and the value.
+// appendSizedBinary appends a value with its length prefix. The length of NULL is -1.
 func appendSizedBinary(dst []byte, d Datum, t Type, m Meter) []byte {
 	if d.IsNull() {
 		return binary.BigEndian.AppendUint32(dst, 1<<32-1)

@@ -14,13 +14,13 @@ func shortMessage() error {
 	return pgerror.New(pgerror.ProtocolViolation, "insufficient data left in message")
 }
 
-// errTrailing says that a value is followed by bytes; it never leaves the package.
+// errTrailing means that extra bytes follow a value. It is converted to a PostgreSQL error before it leaves the
+// package.
 var errTrailing = errors.New("trailing bytes")
 
-// ParseBinary reads a value of the type from PostgreSQL's binary format and
-// applies the type's modifier as an assignment does. Errors are *pgerror.Error
-// (08P01, 22P03, 22021, 22003, ...). The value does not keep b. f, which may be nil, knows the labels of
-// enums.
+// ParseBinary parses a value of type t from PostgreSQL's binary format, and applies the type modifier as an
+// assignment does. Errors are *pgerror.Error (08P01, 22P03, 22021, 22003, ...). The result does not retain b. f
+// resolves enum labels and may be nil.
 func ParseBinary(b []byte, t Type, f *Format) (Datum, error) {
 	d, err := parseBinary(b, t, f)
 	if err == errTrailing {
@@ -84,7 +84,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 			return Datum{}, shortMessage()
 		}
 		if b[0] != 1 {
-			// PostgreSQL says XX000, which here is a fault of the server alone.
+			// PostgreSQL reports XX000 here, but ssmr reserves that code for server bugs.
 			return Datum{}, pgerror.New(pgerror.InvalidBinaryRepresentation, "unsupported jsonb version number %d", b[0])
 		}
 		s, err := normalizeJSON(string(b[1:]), f)
@@ -100,7 +100,7 @@ func parseBinary(b []byte, t Type, f *Format) (Datum, error) {
 	return Datum{}, pgerror.NotSupported("binary input of type %s", t)
 }
 
-// parseFixed reads a value whose length is the type's.
+// parseFixed parses a value of a fixed-length type. The caller has checked the length of b.
 func parseFixed(b []byte, t Type, kind Kind) (Datum, error) {
 	var n int64
 	switch len(b) {
@@ -200,12 +200,12 @@ func parseNumericBinary(b []byte, m Meter) (Datum, error) {
 		return Datum{}, err
 	}
 	raw.Negative = sign == numericNegative
-	// What lies behind the display scale is cut, as PostgreSQL does.
+	// Digits beyond the display scale are truncated, as in PostgreSQL.
 	truncate(&x.dec, &raw, scale)
 	return numericOf(x), nil
 }
 
-// truncate sets dst to src with the given number of digits behind the point.
+// truncate sets dst to src, truncated to scale digits after the decimal point.
 func truncate(dst, src *apd.Decimal, scale int) {
 	shift := int64(scale) + int64(src.Exponent)
 	switch {

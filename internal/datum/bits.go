@@ -8,15 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// A bit string is its digits, each the byte '0' or '1': their order is PostgreSQL's order of bit strings.
+// A bit string is stored as one byte per bit, '0' or '1'. Bytewise order then matches PostgreSQL's order of bit
+// strings.
 
-// MaxBits is the greatest n of bit(n) and bit varying(n).
+// MaxBits is the maximum n of bit(n) and bit varying(n).
 const MaxBits = 83886080
 
 // IsBits reports whether the type is bit or bit varying.
 func (t Type) IsBits() bool { return t.OID == Bit.OID || t.OID == Varbit.OID }
 
-// parseBits reads digits of base 2, which a b may precede, or behind an x those of base 16.
+// parseBits parses binary digits with an optional prefix b, or hexadecimal digits with the prefix x.
 func parseBits(s string, f *Format) (Datum, error) {
 	digits, hex := s, false
 	if s != "" && strings.IndexByte("bBxX", s[0]) >= 0 {
@@ -64,7 +65,8 @@ func badDigit(rest, base string) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "\"%c\" is not a valid %s digit", c, base)
 }
 
-// fitBits makes a bit string as long as its type says. A cast cuts it at its end, or fills it with zeros.
+// fitBits applies the length in the type modifier to a bit string. An explicit cast truncates it or pads it with
+// zeros.
 func fitBits(d Datum, t Type, explicit bool) (Datum, error) {
 	n := int(t.Mod)
 	switch {
@@ -80,7 +82,7 @@ func fitBits(d Datum, t Type, explicit bool) (Datum, error) {
 	return NewByteString(d.s + strings.Repeat("0", n-len(d.s))), nil
 }
 
-// appendBitsBinary: the number of bits (int32), then the bits, the first one in each byte's highest.
+// appendBitsBinary appends the number of bits as an int32, and then the bits, most significant first.
 func appendBitsBinary(dst []byte, d Datum, m Meter) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(d.s)))
 	for i := range len(d.s) {
@@ -124,7 +126,7 @@ func parseBitsBinary(b []byte, f *Format) (Datum, error) {
 	return NewByteString(digits.String()), nil
 }
 
-// bitsMod is the modifier of bit(n) and bit varying(n).
+// bitsMod returns the type modifier for bit(n) or bit varying(n).
 func bitsMod(t Type, mods []int32) (int32, error) {
 	kind := map[uint32]string{Bit.OID: "bit", Varbit.OID: "varbit"}[t.OID]
 	switch {

@@ -1,12 +1,12 @@
 package datum
 
-// Bounds of dates and timestamps: 4713 BC, Julian day 0, to 294276 AD for
-// timestamps, to 5874897 AD for dates.
+// The valid range starts at 4713 BC (Julian day 0). It ends in 294276 AD for timestamps and in 5874897 AD for
+// dates.
 const (
-	minDate = -2451545             // days since 2000-01-01: the first day
-	endDate = 2147483494 - 2451545 // behind the last
-	minTime = -211813488000000000  // microseconds since 2000-01-01: the first
-	endTime = 9223371331200000000  // behind the last
+	minDate = -2451545             // first valid date, in days since 2000-01-01
+	endDate = 2147483494 - 2451545 // one past the last valid date
+	minTime = -211813488000000000  // first valid timestamp, in microseconds since 2000-01-01
+	endTime = 9223371331200000000  // one past the last valid timestamp
 	// unixEpoch is 1970-01-01, in days since 2000-01-01.
 	unixEpoch = -10957
 )
@@ -27,14 +27,13 @@ func ValidDate(days int64) bool {
 	return days >= minDate && days < endDate || days == DateInfinity || days == DateMinusInfinity
 }
 
-// daysBefore is the number of days in 400 years, whose calendar repeats.
+// daysPer400Years is the length of the Gregorian calendar's 400-year cycle.
 const daysPer400Years = 146097
 
-// DateOf converts the days of a date to its calendar fields; years before 1 AD
-// are 0 (1 BC), -1 (2 BC) and so on.
+// DateOf converts days since 2000-01-01 to a year, month and day. Year 0 is 1 BC, year -1 is 2 BC, and so on.
 func DateOf(days int64) (year, month, day int) {
-	// Years begin in March here, so that the leap day is the last.
-	days += 730425 // since 0000-03-01
+	// This calculation starts each year in March, so that the leap day comes last.
+	days += 730425 // days since 0000-03-01
 	era := days / daysPer400Years
 	if days < 0 {
 		era = (days - daysPer400Years + 1) / daysPer400Years
@@ -51,7 +50,7 @@ func DateOf(days int64) (year, month, day int) {
 	return year + 1, int(m - 9), day
 }
 
-// DaysOf is the inverse of DateOf. Days beyond the end of a month count on.
+// DaysOf is the inverse of DateOf. A day beyond the end of the month carries over into the following months.
 func DaysOf(year, month, day int) int64 {
 	y, m := int64(year), int64(month)
 	if m <= 2 {
@@ -67,10 +66,10 @@ func DaysOf(year, month, day int) int64 {
 	return era*daysPer400Years + yoe*365 + yoe/4 - yoe/100 + yday - 730425
 }
 
-// IsLeap reports whether a year has a 29th of February.
+// IsLeap reports whether year is a leap year.
 func IsLeap(year int) bool { return year%4 == 0 && (year%100 != 0 || year%400 == 0) }
 
-// DaysIn is the number of days of a month.
+// DaysIn returns the number of days in a month.
 func DaysIn(year, month int) int {
 	switch month {
 	case 2:
@@ -93,8 +92,7 @@ func splitMicros(n int64) (days, micros int64) {
 	return days, micros
 }
 
-// joinMicros is the inverse of splitMicros; what is far out of range becomes
-// infinite.
+// joinMicros is the inverse of splitMicros. A result far out of range becomes infinite.
 func joinMicros(days, micros int64) int64 {
 	switch {
 	case days < minDate-2:
@@ -105,8 +103,8 @@ func joinMicros(days, micros int64) int64 {
 	return days*microsPerDay + micros
 }
 
-// MakeTimestamp makes a timestamp of calendar fields and the microseconds of the
-// day; false where it is out of range.
+// MakeTimestamp builds a timestamp from a date and the microseconds since midnight. It returns false if the result
+// is out of range.
 func MakeTimestamp(year, month, day int, micros int64) (int64, bool) {
 	n := joinMicros(DaysOf(year, month, day), micros)
 	return n, n >= minTime && n < endTime

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// CIText is the type of the extension citext: texts that are equal where their lower cases are. It is no part of
-// PostgreSQL itself, so it has a number beside those of users' types, the same one in every database.
+// CIText is the case-insensitive text type of the citext extension. PostgreSQL has no fixed OID for it, so it uses
+// one just below the OIDs of user-defined types. The OID is the same in every database.
 var CIText = Type{oidCIText, -1}
 
 const (
@@ -18,13 +18,13 @@ const (
 // IsCIText reports whether the type is citext, or an array of it.
 func (t Type) IsCIText() bool { return t.OID == oidCIText || t.OID == oidCITextArray }
 
-// NewCIText makes a value of citext, which must be valid UTF-8 without NUL.
+// NewCIText returns a citext value. s must be valid UTF-8 without NUL bytes.
 func NewCIText(s string) Datum { return Datum{kind: KindCIText, s: s} }
 
-// foldWork is what it costs to compare a character.
+// foldWork is the cost, in meter units, of comparing one character case-insensitively.
 const foldWork = 4
 
-// compareFolded compares the lower cases of two texts by their bytes, which is the order of their characters.
+// compareFolded compares the lowercase forms of two strings by code point, which is the same as UTF-8 byte order.
 func compareFolded(a, b string, m Meter) int {
 	for read := 0; len(a) > 0 && len(b) > 0; read++ {
 		if read == meterBytes/foldWork {
@@ -43,7 +43,7 @@ func compareFolded(a, b string, m Meter) int {
 	return strings.Compare(a, b)
 }
 
-// firstFolded is the lower case of the first character of a text, and how many bytes that has.
+// firstFolded returns the first character of s in lowercase, and its length in s.
 func firstFolded(s string) (rune, int) {
 	if c := s[0]; c < utf8.RuneSelf {
 		if 'A' <= c && c <= 'Z' {

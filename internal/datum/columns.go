@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Columns is a set of column indexes; nil is the set of all columns.
+// ColumnSet is a bitmap of column indexes. The nil ColumnSet contains all columns.
 type Columns []uint64
 
-// ColumnsOf is the set of the columns that expressions refer to, as expr.Columns tells them.
+// ColumnSetOf converts the result of expr.Columns to a ColumnSet.
 func ColumnsOf(used map[int]bool) Columns {
 	set := Columns{}
 	for c := range used {
@@ -19,8 +19,8 @@ func ColumnsOf(used map[int]bool) Columns {
 	return set
 }
 
-// With returns the set with a column added; a nil set is taken for an empty
-// one. The set that it was called on must not be used any more.
+// With returns the set with column added. It treats a nil set as empty. Like append, it may modify c, so do not use
+// c afterwards.
 func (c Columns) With(column int) Columns {
 	if c == nil {
 		c = Columns{}
@@ -52,7 +52,7 @@ func (c Columns) Union(o Columns) Columns {
 	return c
 }
 
-// Count is the number of columns in a set that is not nil.
+// Count returns the number of columns in the set, which must not be nil.
 func (c Columns) Count() (n int) {
 	for _, word := range c {
 		n += bits.OnesCount64(word)
@@ -60,7 +60,7 @@ func (c Columns) Count() (n int) {
 	return n
 }
 
-// End is behind the last column of a set that is not nil.
+// End returns one more than the highest column in the set, which must not be nil.
 func (c Columns) End() int {
 	for word := len(c) - 1; word >= 0; word-- {
 		if c[word] != 0 {

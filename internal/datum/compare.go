@@ -9,10 +9,9 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// Compare orders two values of the same kind as PostgreSQL's btree operators do
-// (texts by their bytes; NaN is the greatest number; -0 equals 0), and returns
-// -1, 0 or 1. NULL is greater than all values and equal to NULL. Values of
-// different kinds are ordered by kind, json by its text.
+// Compare returns -1, 0 or 1 to order two values of the same kind, as PostgreSQL's btree operators do. Strings
+// compare bytewise, NaN is the greatest number, and -0 equals 0. NULL equals NULL and is greater than all other
+// values. Values of different kinds are ordered by kind, and json values by their text.
 func Compare(a, b Datum) int {
 	if a.kind != b.kind {
 		return compareKinds(a.kind, b.kind)
@@ -49,7 +48,7 @@ func Compare(a, b Datum) int {
 	return 0
 }
 
-// Equal reports whether Compare is 0: NULL equals NULL.
+// Equal reports whether Compare returns 0. Unlike in SQL, NULL equals NULL.
 func Equal(a, b Datum) bool {
 	if a.kind != b.kind {
 		return false
@@ -94,7 +93,7 @@ func compareFloat(a, b float64) int {
 	case a == b:
 		return 0
 	}
-	// One at least is NaN.
+	// At least one of them is NaN.
 	switch {
 	case !math.IsNaN(a):
 		return -1
@@ -106,8 +105,8 @@ func compareFloat(a, b float64) int {
 
 const microsPerDay = 24 * 60 * 60 * 1000000
 
-// span is an interval as PostgreSQL compares it: a month is 30 days, a day is 24
-// hours. micros is in [0, microsPerDay).
+// normalizeInterval converts an interval to the form in which PostgreSQL compares it, with 30 days per month and 24
+// hours per day. micros is in [0, microsPerDay).
 func span(v IntervalValue) (days, micros int64) {
 	days = int64(v.Months)*30 + int64(v.Days) + v.Micros/microsPerDay
 	micros = v.Micros % microsPerDay
@@ -126,7 +125,7 @@ func compareInterval(a, b IntervalValue) int {
 	return cmpOrdered(ma, mb)
 }
 
-// compareArray: the elements first, then their number, then the dimensions.
+// compareArray compares the elements first, then the number of elements, then the dimensions.
 func compareArray(a, b *Array, m Meter) int {
 	read := 0
 	for i := range min(len(a.Elems), len(b.Elems)) {
@@ -161,8 +160,8 @@ func compareArray(a, b *Array, m Meter) int {
 	return 0
 }
 
-// Hash mixes a value into a hash: values that are Equal give the same. The
-// function is the same on all nodes and in all versions.
+// Hash combines seed with the hash of d. Values that are Equal have the same hash. The result is the same on all
+// nodes and in all versions.
 func Hash(seed uint64, d Datum) uint64 {
 	h := hashKind(seed, d.kind)
 	switch d.kind {
@@ -172,7 +171,7 @@ func Hash(seed uint64, d Datum) uint64 {
 		return mix(h ^ xxhash.Sum64String(strings.ToLower(d.s)))
 	case KindFloat:
 		f := math.Float64frombits(uint64(d.n))
-		if f == 0 { // -0 too
+		if f == 0 { // includes -0
 			return mix(h)
 		}
 		return mix(h ^ uint64(d.n))
@@ -209,7 +208,7 @@ func hashElements(h uint64, a *Array, m Meter) uint64 {
 
 func hashKind(seed uint64, k Kind) uint64 { return mix(seed ^ uint64(k)*0x9e3779b97f4a7c15) }
 
-// mix is the finaliser of splitmix64.
+// mix is the finalizer of splitmix64.
 func mix(z uint64) uint64 {
 	z += 0x9e3779b97f4a7c15
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9

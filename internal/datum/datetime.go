@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// decodeText reads a text as a date, time or timestamp.
+// decodeDateTime parses s as a date, time or timestamp.
 func decodeText(s, typ string, timeOnly bool, f *Format) (dateDecoder, error) {
 	d := newDateDecoder(f)
 	d.timeOnly = timeOnly
@@ -30,7 +30,7 @@ func decodeText(s, typ string, timeOnly bool, f *Format) (dateDecoder, error) {
 			e = dateBad
 		case timeOnly && d.mask&maskDate != maskDate && d.zone != nil && d.zone.abbreviation == "" && !isFixed(d.zone.Location):
 			e = dateBad // the offset depends on the date
-		case timeOnly && !d.validClock(): // the time of a date may go on into the next days
+		case timeOnly && !d.validClock(): // only a time with a date may overflow into later days
 			e = dateOverflow
 		}
 	}
@@ -87,7 +87,7 @@ func timestampRange(s string) error {
 	return pgerror.New(pgerror.DatetimeFieldOverflow, "timestamp out of range: \"%s\"", s)
 }
 
-// timestamp is the value without its zone; it may be out of range.
+// timestamp returns the decoded date and time, ignoring the zone. The result may be out of range.
 func (d *dateDecoder) timestamp() int64 {
 	switch d.special {
 	case reservedEpoch:
@@ -136,8 +136,8 @@ func inZone(n int64, s string) (Datum, error) {
 	return NewTimestampTZ(n), nil
 }
 
-// isoDate reads a valid YYYY-MM-DD without taking memory; all else is left to
-// the long way.
+// isoDate is an allocation-free fast path that parses a valid YYYY-MM-DD prefix. Other input is left to
+// dateDecoder.
 func isoDate(s string) (year, month, day int, rest string, ok bool) {
 	if len(s) < 10 || s[4] != '-' || s[7] != '-' || len(s) > 10 && isDigit(s[10]) {
 		return 0, 0, 0, "", false
@@ -155,8 +155,7 @@ func isoDate(s string) (year, month, day int, rest string, ok bool) {
 
 func twoDigits(s string) int { return int(s[0]-'0')*10 + int(s[1]-'0') }
 
-// isoTimestamp reads YYYY-MM-DD and, if it is there, HH:MM:SS[.ffffff] behind a
-// space or T.
+// isoTimestamp parses YYYY-MM-DD, optionally followed by a space or T and HH:MM:SS[.ffffff].
 func isoTimestamp(s string) (micros int64, rest string, ok bool) {
 	year, month, day, rest, ok := isoDate(s)
 	if !ok {
@@ -194,7 +193,7 @@ func isoTimestamp(s string) (micros int64, rest string, ok bool) {
 	return micros, rest[i:], true
 }
 
-// isoOffset reads Z, +hh and +hh:mm.
+// isoOffset parses a zone offset of the form Z, +hh or +hh:mm.
 func isoOffset(s string) (seconds int64, ok bool) {
 	if s == "Z" || s == "z" {
 		return 0, true
@@ -219,7 +218,7 @@ func isoOffset(s string) (seconds int64, ok bool) {
 	return seconds, true
 }
 
-// fractionOf reads a point and digits as a part of 1.
+// fractionOf parses a decimal fraction such as ".25".
 func fractionOf(s string) (float64, bool) {
 	if s == "." || s == "" {
 		return 0, true

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// fraction reads a point and digits as microseconds, rounded.
+// fraction parses a fraction of a second such as ".25", rounded to microseconds.
 func fraction(s string) (int64, bool) {
 	v, ok := fractionOf(s)
 	if !ok {
@@ -15,7 +15,7 @@ func fraction(s string) (int64, bool) {
 	return int64(math.RoundToEven(v * 1e6)), true
 }
 
-// clock reads hh:mm, hh:mm:ss, hh:mm:ss.ffffff and mm:ss.ffffff.
+// clock parses hh:mm, hh:mm:ss, hh:mm:ss.ffffff or mm:ss.ffffff.
 func (d *dateDecoder) clock(text string) (int, dateError) {
 	c, e := decodeClock(text, false)
 	if e != dateOK {
@@ -31,7 +31,7 @@ func (d *dateDecoder) clock(text string) (int, dateError) {
 	return maskTime, dateOK
 }
 
-// validClock allows 24:00:00, and a second 60.
+// validClock reports whether the time of day is valid. It allows 24:00:00 and the leap second 60.
 func (d *dateDecoder) validClock() bool {
 	return d.hour <= 24 && d.minute < 60 && d.second <= 60 && d.timeOfDay() <= microsPerDay
 }
@@ -40,14 +40,14 @@ func (d *dateDecoder) timeOfDay() int64 {
 	return int64(d.hour)*microsPerHour + int64(d.minute)*microsPerMinute + int64(d.second)*microsPerSecond + d.micros
 }
 
-// clockValue is a time of a text, or of an interval.
+// clockValue is a parsed hh:mm:ss field of a time or an interval.
 type clockValue struct {
 	hour           int64
 	minute, second int
 	micros         int64
 }
 
-// decodeClock reads a clock's time; minutes says that two parts are minutes and seconds.
+// decodeClock parses an hh:mm:ss field. If minutes is set, a field with two parts is read as mm:ss.
 func decodeClock(text string, minutes bool) (clockValue, dateError) {
 	var c clockValue
 	var part [3]int64
@@ -56,7 +56,7 @@ func decodeClock(text string, minutes bool) (clockValue, dateError) {
 		end := span1(text, 0, isDigit)
 		v, err := strconv.ParseInt(text[:end], 10, 64)
 		if end == 0 {
-			v = 0 // as strtol has it
+			v = 0 // matches strtol
 		} else if err != nil || n > 0 && v > math.MaxInt32 {
 			return c, dateOverflow
 		}
@@ -79,7 +79,7 @@ func decodeClock(text string, minutes bool) (clockValue, dateError) {
 		if c.micros, ok = fraction(text); !ok {
 			return c, dateBad
 		}
-		minutes = true // in front of a fraction
+		minutes = true // two parts before a fraction are mm:ss
 	}
 	if n == 2 && minutes {
 		part = [3]int64{0, part[0], part[1]}
@@ -91,7 +91,7 @@ func decodeClock(text string, minutes bool) (clockValue, dateError) {
 	return c, dateOK
 }
 
-// offsetField reads +hh, +hhmm, +hh:mm, +hh:mm:ss.
+// offsetField parses a zone offset of the form +hh, +hhmm, +hh:mm or +hh:mm:ss.
 func (d *dateDecoder) offsetField(text string) (int, dateError) {
 	if text[0] != '+' && text[0] != '-' {
 		return 0, dateBad

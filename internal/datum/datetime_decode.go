@@ -9,14 +9,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// dateError says why a text is no date or time.
+// dateError is the reason why date/time input is invalid. The comments give the SQLSTATE.
 type dateError uint8
 
 const (
 	dateOK               dateError = iota
 	dateBad                        // 22007
 	dateOverflow                   // 22008
-	dateOrderOverflow              // 22008, with a hint at DateStyle
+	dateOrderOverflow              // 22008, with a hint about DateStyle
 	dateZoneOverflow               // 22009
 	dateIntervalOverflow           // 22015
 	dateZoneUnknown                // 22023
@@ -45,7 +45,7 @@ func (e dateError) error(s, typ, zone string) error {
 	return pgerror.New(pgerror.InvalidDatetimeFormat, "invalid input syntax for type %s: \"%s\"", typ, s)
 }
 
-// Fields that have been seen, as bits.
+// Bits that record which fields have been seen.
 const (
 	maskYear = 1 << iota
 	maskMonth
@@ -65,7 +65,7 @@ const (
 	maskTime = maskHour | maskMinute | maskSecond
 )
 
-// dateDecoder gives fields their meaning.
+// dateDecoder interprets the fields of date/time input.
 type dateDecoder struct {
 	order    DateOrder
 	timeOnly bool
@@ -74,9 +74,9 @@ type dateDecoder struct {
 	hour, minute, second        int
 	micros                      int64
 
-	special   int // a reserved word that stands for the whole value, or -1
+	special   int // reserved word that replaces the whole value, such as epoch; -1 if none
 	mask      int
-	label     int // the unit that a word gave the next number, or unitNone
+	label     int // unit of the next number, set by a preceding label; unitNone if none
 	timeLabel bool
 	bc        bool
 	julian    bool
@@ -84,9 +84,9 @@ type dateDecoder struct {
 	twoDigits bool
 	meridian  int // -1 none, 0 AM, 1 PM
 
-	offset   int // seconds east of UTC, if maskZone is seen and zone is nil
+	offset   int // seconds east of UTC; valid if maskZone is set and zone is nil
 	zone     *Zone
-	zoneName string // for messages
+	zoneName string // for error messages
 }
 
 func newDateDecoder(f *Format) dateDecoder {
@@ -97,7 +97,7 @@ func newDateDecoder(f *Format) dateDecoder {
 	return d
 }
 
-// atoi reads digits, perhaps behind a sign; it tells where they end.
+// atoi parses an optionally signed integer at the start of s, and returns the offset at which it ends.
 func atoi(s string) (n, end int, ok bool) {
 	i := 0
 	if i < len(s) && (s[i] == '-' || s[i] == '+') {
@@ -105,13 +105,13 @@ func atoi(s string) (n, end int, ok bool) {
 	}
 	i = span1(s, i, isDigit)
 	if i == 0 || !isDigit(s[i-1]) {
-		return 0, 0, true // as strtol has it
+		return 0, 0, true // matches strtol
 	}
 	n, err := strconv.Atoi(s[:i])
 	return n, i, err == nil && n <= math.MaxInt32 && n >= math.MinInt32
 }
 
-// decode reads all fields of a date, timestamp or time.
+// decode interprets all fields of a date, timestamp or time.
 func (d *dateDecoder) decode(l *fieldList, now func() (int64, bool), loc *time.Location) dateError {
 	for i := range l.n {
 		mask, e := d.field(l, i, now, loc)
@@ -163,8 +163,8 @@ func (d *dateDecoder) field(l *fieldList, i int, now func() (int64, bool), loc *
 	return d.wordField(l, i, now, loc)
 }
 
-// dateField reads 2001-02-03, 8-Jan-1999 and their like; where there is a date
-// already, the name of a zone, or hhmmss-zz.
+// dateField parses a date such as 2001-02-03 or 8-Jan-1999. If a date was already seen, it parses the field as a
+// zone name or as hhmmss-zz.
 func (d *dateDecoder) dateField(l *fieldList, i int) (int, dateError) {
 	text := l.field[i].text
 	if d.label == unitJulian { // Julian day with a zone
@@ -194,7 +194,7 @@ func (d *dateDecoder) dateField(l *fieldList, i int) (int, dateError) {
 	return d.namedZone(text)
 }
 
-// known is the mask of the fields that are seen or not looked for.
+// known returns the mask of the fields that were already seen or are not expected.
 func (d *dateDecoder) known() int {
 	if d.timeOnly {
 		return d.mask | maskDate
@@ -212,8 +212,8 @@ func (d *dateDecoder) namedZone(name string) (int, dateError) {
 	return maskZone, dateOK
 }
 
-// date reads the parts of one date field. Only a month's name among them says what its
-// numbers are, not one before the field.
+// date parses the parts of one date field. Only a month name within the field affects how its numbers are
+// interpreted. A month name in an earlier field does not.
 func (d *dateDecoder) date(text string) (int, dateError) {
 	d.textMonth = false
 	var part [4]string
@@ -239,7 +239,7 @@ func (d *dateDecoder) date(text string) (int, dateError) {
 		i = end
 	}
 	mask := 0
-	for i := range n { // a name can only be a month
+	for i := range n { // a word here can only be a month name
 		if isDigit(part[i][0]) {
 			continue
 		}
@@ -275,7 +275,7 @@ func (d *dateDecoder) date(text string) (int, dateError) {
 	return mask, dateOK
 }
 
-// number decides by what is known what a number is.
+// number interprets a number as a year, month, day or time, depending on the fields that are already known.
 func (d *dateDecoder) number(text string, known int) (int, dateError) {
 	n, end, ok := atoi(text)
 	if !ok {
@@ -341,7 +341,7 @@ func (d *dateDecoder) number(text string, known int) (int, dateError) {
 	return mask, dateOK
 }
 
-// runTogether reads yyyymmdd, yymmdd, hhmmss and hhmm, with a fraction perhaps.
+// concatenatedField parses yyyymmdd, yymmdd, hhmmss or hhmm, with an optional fraction.
 func (d *dateDecoder) runTogether(text string, known int) (int, dateError) {
 	if dot := strings.IndexByte(text, '.'); dot >= 0 {
 		var ok bool

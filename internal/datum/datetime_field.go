@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// numberField reads a number that stands alone.
+// numberField parses a field that consists of a single number.
 func (d *dateDecoder) numberField(l *fieldList, i int) (int, dateError) {
 	text := l.field[i].text
 	if d.label != unitNone {
@@ -38,7 +38,7 @@ func (d *dateDecoder) numberField(l *fieldList, i int) (int, dateError) {
 	return d.number(text, d.mask)
 }
 
-// labelled reads a number whose unit a word told before it.
+// labelled parses a number whose unit was given by a preceding label, as in y2001.
 func (d *dateDecoder) labelled(text string) (int, dateError) {
 	unit := d.label
 	d.label = unitNone
@@ -89,7 +89,7 @@ func noRest(mask int, rest string) (int, dateError) {
 	return mask, dateOK
 }
 
-// julianDay reads a day number, a fraction of the day or a zone behind it.
+// julianDay interprets n as a Julian day. rest may hold a fraction of the day or a zone offset.
 func (d *dateDecoder) julianDay(n int, rest string) (int, dateError) {
 	if n < 0 {
 		return 0, dateOverflow
@@ -113,7 +113,7 @@ func (d *dateDecoder) julianDay(n int, rest string) (int, dateError) {
 	return mask | maskDate, e
 }
 
-// wordField reads a word: a month, a zone, a reserved word and so on.
+// wordField parses a word, such as a month name, a zone or a reserved word.
 func (d *dateDecoder) wordField(l *fieldList, i int, now func() (int64, bool), loc *time.Location) (int, dateError) {
 	text := l.field[i].text
 	if a := findAbbreviation(text); a != nil && len(text) <= 10 {
@@ -143,7 +143,7 @@ func (d *dateDecoder) wordField(l *fieldList, i int, now func() (int64, bool), l
 	case wordMonth:
 		mask := maskMonth
 		if d.mask&maskMonth != 0 && !d.textMonth && d.mask&maskDay == 0 && d.month >= 1 && d.month <= 31 {
-			d.day, mask = d.month, maskDay // the number was the day
+			d.day, mask = d.month, maskDay // the preceding number was the day
 		}
 		d.textMonth, d.month = true, w.value
 		return mask, dateOK
@@ -179,7 +179,7 @@ func (d *dateDecoder) wordField(l *fieldList, i int, now func() (int64, bool), l
 	return 0, dateBad
 }
 
-// reserved reads now, today, epoch and their like.
+// reserved interprets a reserved word such as now, today or epoch.
 func (d *dateDecoder) reserved(value int, now func() (int64, bool), loc *time.Location) (int, dateError) {
 	d.special = -1
 	switch value {
@@ -213,14 +213,14 @@ func (d *dateDecoder) reserved(value int, now func() (int64, bool), loc *time.Lo
 		mask |= maskTime | maskZone
 	}
 	d.year, d.month, d.day = DateOf(days)
-	d.julian = true // the year is what it is
+	d.julian = true // skip the BC and two-digit year adjustments
 	if d.timeOnly {
 		mask &^= maskDate
 	}
 	return mask, dateOK
 }
 
-// validate checks the date's fields against each other.
+// validate adjusts the year and checks that the date fields are consistent.
 func (d *dateDecoder) validate() dateError {
 	if d.mask&maskSummer != 0 && d.mask&maskZone == 0 {
 		return dateBad

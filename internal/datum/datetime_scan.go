@@ -5,41 +5,40 @@ import (
 	"strings"
 )
 
-// The reading of dates and times follows PostgreSQL's rules (its documentation,
-// appendix B): a text is cut into fields by its characters, then the fields are
-// given their meaning one after another.
+// Date/time input follows the rules in appendix B of the PostgreSQL manual. The text is first split into fields by
+// character class. The fields are then interpreted in order.
 
-// fieldKind is what a field looks like.
+// fieldKind is the lexical class of a date/time field.
 type fieldKind uint8
 
 const (
 	fieldNumber  fieldKind = iota
 	fieldString            // a word
-	fieldDate              // with - / . between its parts, or the name of a zone
-	fieldTime              // with :
+	fieldDate              // parts separated by - / or . (a date or a zone name)
+	fieldTime              // parts separated by :
 	fieldOffset            // a sign and digits
 	fieldSpecial           // a sign and a word
 )
 
-// field is a part of a date's or time's text, in lower case.
+// dateTimeField is one lowercased token of date/time input.
 type field struct {
 	kind fieldKind
 	text string
 }
 
-// maxFields and maxDateText bound what is looked at, as in PostgreSQL.
+// maxFields and maxDateText limit the size of date/time input, as in PostgreSQL.
 const (
 	maxFields   = 25
 	maxDateText = 128
 )
 
-// fieldList is filled by scan; it needs no memory of its own.
+// fieldList holds the fields that scan finds. It has a fixed size to avoid allocations.
 type fieldList struct {
 	field [maxFields]field
 	n     int
 }
 
-// scan cuts a text into fields; false where it cannot be a date or time.
+// scan splits s into fields. It returns false if s cannot be a date or time.
 func (l *fieldList) scan(s string) bool {
 	if len(s) > 4*maxDateText {
 		return false
@@ -65,7 +64,7 @@ func (l *fieldList) scan(s string) bool {
 			if rest >= len(s) {
 				return false
 			}
-			if rest > i { // a sign apart from what it belongs to
+			if rest > i { // remove the spaces after the sign
 				s = s[:i] + s[rest:]
 			}
 			switch {
@@ -76,7 +75,7 @@ func (l *fieldList) scan(s string) bool {
 			default:
 				return false
 			}
-		case c > ' ' && c < 0x7f: // other punctuation separates
+		case c > ' ' && c < 0x7f: // other punctuation only separates fields
 			i++
 			continue
 		default:
@@ -92,7 +91,7 @@ func (l *fieldList) scan(s string) bool {
 	return true
 }
 
-// span1 returns the end of the run of characters from i on.
+// skipWhile returns the first index at or after i whose byte does not satisfy in.
 func span1(s string, i int, in func(byte) bool) int {
 	for i < len(s) && in(s[i]) {
 		i++
@@ -145,19 +144,19 @@ func scanWord(s string, i int) (int, fieldKind) {
 	}), fieldDate
 }
 
-// wordKind is what a word means.
+// keywordKind is the category of a date/time keyword.
 type wordKind uint8
 
 const (
 	wordIgnored  wordKind = iota
 	wordReserved          // now, today, ...
 	wordMonth
-	wordDay // of the week
+	wordDay // day of the week
 	wordMeridian
 	wordEra
-	wordSummer // DST behind a zone
-	wordUnit   // says what the next number is
-	wordTime   // t: a time follows
+	wordSummer // "dst" after a zone
+	wordUnit   // gives the unit of a number
+	wordTime   // "t", which precedes a time
 	wordAgo
 )
 
@@ -173,7 +172,7 @@ const (
 	reservedEarly
 )
 
-// Units of intervals, and of labelled numbers.
+// Units of intervals and of labeled numbers.
 const (
 	unitMicrosecond = iota
 	unitMillisecond
@@ -188,7 +187,7 @@ const (
 	unitCentury
 	unitMillennium
 	unitJulian
-	unitOther // known, and of no use here
+	unitOther // recognized, but not valid in input
 	unitNone
 )
 
@@ -198,7 +197,7 @@ type word struct {
 	value int
 }
 
-// dateWords are the words of dates and times, in order.
+// dateWords lists the keywords of date and time input, sorted by name.
 var dateWords = [...]word{
 	{"-infinity", wordReserved, reservedEarly},
 	{"ad", wordEra, 0},
@@ -273,7 +272,7 @@ var dateWords = [...]word{
 	{"yesterday", wordReserved, reservedYesterday},
 }
 
-// unitWords are the words of intervals, in order.
+// unitWords lists the keywords of interval input, sorted by name.
 var unitWords = [...]word{
 	{"@", wordIgnored, 0},
 	{"ago", wordAgo, 0},
@@ -338,8 +337,8 @@ var unitWords = [...]word{
 	{"yrs", wordUnit, unitYear},
 }
 
-// lookup finds a word by its first ten characters, as PostgreSQL does; nil if
-// there is none.
+// lookupKeyword finds a keyword by its first ten characters, as PostgreSQL does. It returns nil if there is no
+// match.
 func lookup(words []word, name string) *word {
 	if len(name) > 10 {
 		name = name[:10]

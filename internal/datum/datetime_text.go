@@ -7,7 +7,7 @@ import (
 
 func appendTwo(dst []byte, n int64) []byte { return append(dst, byte('0'+n/10%10), byte('0'+n%10)) }
 
-// appendDate writes a date in the style of f, with BC behind for years before 1.
+// appendDate appends a date in the style of f, followed by BC for years before 1 AD.
 func appendDate(dst []byte, days int64, f *Format) []byte {
 	switch days {
 	case DateInfinity:
@@ -47,7 +47,7 @@ func appendYear(dst []byte, year int) (_ []byte, bc bool) {
 	return strconv.AppendInt(dst, int64(year), 10), bc
 }
 
-// appendDayTime writes a date and a time in the style of f.
+// appendDayTime appends a date and a time in the style of f.
 func appendDayTime(dst []byte, days, micros int64, f *Format) (_ []byte, bc bool) {
 	if f == nil || f.DateStyle != DatePostgres {
 		dst, bc = appendDay(dst, days, f)
@@ -66,7 +66,7 @@ func appendDayTime(dst []byte, days, micros int64, f *Format) (_ []byte, bc bool
 	return appendYear(append(dst, ' '), year)
 }
 
-// appendTime writes HH:MM:SS and the fraction without zeros at its end.
+// appendTime appends HH:MM:SS and the fractional seconds without trailing zeros.
 func appendTime(dst []byte, micros int64) []byte {
 	seconds := micros / microsPerSecond
 	dst = appendTwo(dst, seconds/3600)
@@ -75,7 +75,7 @@ func appendTime(dst []byte, micros int64) []byte {
 	return appendFraction(dst, micros%microsPerSecond)
 }
 
-// appendFraction writes a point and up to six digits; nothing for 0.
+// appendFraction appends a decimal point and up to six digits. It appends nothing if micros is 0.
 func appendFraction(dst []byte, micros int64) []byte {
 	if micros == 0 {
 		return dst
@@ -139,7 +139,7 @@ func appendTimestampTZ(dst []byte, micros int64, f *Format) []byte {
 	return dst
 }
 
-// appendOffset writes an offset east of UTC: +02, -03:30, +00:19:32.
+// appendOffset appends an offset given in seconds east of UTC, for example +02, -03:30 or +00:19:32.
 func appendOffset(dst []byte, offset int) []byte {
 	if offset < 0 {
 		dst, offset = append(dst, '-'), -offset

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Kind is what a Datum holds. Several types share a kind.
+// Kind identifies the representation of a Datum. Several SQL types can share a kind.
 type Kind uint8
 
 // The kinds of values.
@@ -29,18 +29,18 @@ const (
 	KindTimestamp        // timestamp: microseconds since 2000-01-01
 	KindTimestampTZ      // timestamptz: microseconds since 2000-01-01 UTC
 	KindInterval         // interval
-	KindJSON             // json: the text as it came
-	KindJSONB            // jsonb: normalised text
+	KindJSON             // json: the unmodified input text
+	KindJSONB            // jsonb: normalized text
 	KindArray            // arrays of all types
-	KindEnum             // enums of users
-	KindCIText           // citext: a text that is compared without regard to case
-	KindRecord           // rows
+	KindEnum             // user-defined enums
+	KindCIText           // citext: case-insensitive text
+	KindRecord           // row values (composites)
 
-	// kindEncoded is a value that was not decoded; see DecodeRowPart.
+	// kindEncoded marks a value that is still in its stored encoding. See DecodeRowForUpdate.
 	kindEncoded Kind = 0xff
 )
 
-// String names the kind.
+// String returns the name of the kind.
 func (k Kind) String() string {
 	names := [...]string{"null", "bool", "int", "float", "numeric", "text", "bytes", "uuid", "date", "time",
 		"timestamp", "timestamptz", "interval", "json", "jsonb", "array", "enum", "citext", "record"}
@@ -50,37 +50,37 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Datum is one value, or NULL, which is its zero value. It is immutable and can
-// be copied freely; it is not to be compared with ==.
+// Datum is one SQL value. The zero Datum is NULL. A Datum is immutable and can be copied freely. Do not compare
+// Datums with ==.
 //
-// An accessor of another kind than the value's returns a zero value. Those that are called most take a pointer: the compiler
-// would copy all of a Datum for one field.
+// An accessor that does not match the value's kind returns a zero value. The most frequently used accessors have
+// pointer receivers, because the compiler would otherwise copy the whole Datum to read one field.
 type Datum struct {
 	kind Kind
-	n, m int64  // numbers; the halves of a uuid; interval: microseconds, months<<32|days; see NewSmallNumeric, NewChar
-	s    string // texts, bytes, JSON
+	n, m int64  // a number, the halves of a uuid, or an interval (microseconds, months<<32|days); see also NewSmallNumeric and NewChar
+	s    string // contents of a text, bytea or JSON value
 	x    *extra
 }
 
-// extra is the part of a value that does not fit in a Datum. Never changed, but for sum.
+// outOfLineData is the heap-allocated part of a large numeric, an array or a row value. It is immutable except for
+// sum.
 type extra struct {
 	dec apd.Decimal
-	arr Array                   // of a row: its fields
-	row *RowType                // of a row
-	sum atomic.Pointer[summary] // of a long arr, once it was asked for
+	arr Array                   // elements of an array, or fields of a row value
+	row *RowType                // type of a row value
+	sum atomic.Pointer[summary] // cached summary of a long array; computed on first use
 }
 
 // Null is the NULL value.
 var Null = Datum{}
 
-// IntervalValue is the value of an interval: its three parts are kept apart, as
-// PostgreSQL keeps them.
+// IntervalValue is the value of an interval. As in PostgreSQL, months, days and microseconds are stored separately.
 type IntervalValue struct {
 	Months, Days int32
 	Micros       int64
 }
 
-// Values at the end of the ranges of dates and timestamps.
+// Sentinel values for infinite dates and timestamps.
 const (
 	DateInfinity           = math.MaxInt32
 	DateMinusInfinity      = math.MinInt32
@@ -88,7 +88,7 @@ const (
 	TimestampMinusInfinity = math.MinInt64
 )
 
-// NewBool makes a boolean.
+// NewBool returns a boolean value.
 func NewBool(b bool) Datum {
 	if b {
 		return Datum{kind: KindBool, n: 1}
@@ -96,11 +96,11 @@ func NewBool(b bool) Datum {
 	return Datum{kind: KindBool}
 }
 
-// NewInt makes an integer of any width, or an oid.
+// NewInt returns an integer of any width, or an oid.
 func NewInt(n int64) Datum { return Datum{kind: KindInt, n: n} }
 
-// NewFloat makes a real (which must be a float32's value) or double precision.
-// All NaNs become the same one.
+// NewFloat returns a real or double precision value. For a real, f must be representable as a float32. All NaNs are
+// converted to one canonical NaN.
 func NewFloat(f float64) Datum {
 	if f != f {
 		return Datum{kind: KindFloat, n: canonicalNaN}
@@ -108,12 +108,11 @@ func NewFloat(f float64) Datum {
 	return Datum{kind: KindFloat, n: int64(math.Float64bits(f))}
 }
 
-// canonicalNaN are the bits of the NaN that PostgreSQL has.
+// canonicalNaN is the bit pattern of the NaN that PostgreSQL uses.
 const canonicalNaN = 0x7ff8 << 48
 
-// NewNumeric makes a numeric; d is copied. The exponent is the display scale: a
-// positive exponent is brought to 0. Signaling NaNs and negative zero become NaN
-// and zero.
+// NewNumeric returns a numeric with a copy of d. The negated exponent is the display scale, and a positive exponent
+// is normalized to 0. A signaling NaN becomes NaN, and negative zero becomes zero.
 func NewNumeric(d *apd.Decimal) Datum {
 	if small, ok := smallNumericOf(d); ok {
 		return small
@@ -123,18 +122,19 @@ func NewNumeric(d *apd.Decimal) Datum {
 	return numericOf(x)
 }
 
-// NewText makes a text, which must be valid UTF-8 without NUL. The value of a
-// character(n) is held without trailing spaces; AppendText pads it.
+// NewText returns a text value. s must be valid UTF-8 without NUL bytes. A character(n) value is stored without
+// trailing spaces, and AppendText pads it.
 func NewText(s string) Datum { return Datum{kind: KindText, s: s} }
 
-// NewChar makes a value of bpchar, which has no length: the blanks at its end are counted only. They are written
-// with it, but Text and Compare do not see them. Values of character(n) have none: the type tells how many to write.
+// NewChar returns a value of bpchar without a length modifier. Trailing spaces are stored only as a count. They
+// appear in the output, but Text and Compare ignore them. A character(n) value needs no count, because its type
+// determines the padding.
 func NewChar(s string) Datum {
 	text := strings.TrimRight(s, " ")
 	return Datum{kind: KindText, s: text, n: int64(len(s) - len(text))}
 }
 
-// Filled is a value of character(n) as one of bpchar.
+// BlankPadded converts a value of type t, a character(n), to a bpchar value that records its own padding.
 func (d Datum) Filled(t Type) Datum {
 	if n, ok := t.MaxLen(); ok && d.kind == KindText {
 		_, missing := byteOffset(d.s, n)
@@ -143,57 +143,58 @@ func (d Datum) Filled(t Type) Datum {
 	return d
 }
 
-// NewBytes makes a bytea; b is copied.
+// NewBytes returns a bytea with a copy of b.
 func NewBytes(b []byte) Datum { return Datum{kind: KindBytes, s: string(b)} }
 
-// NewByteString makes a bytea of a string's bytes, without a copy.
+// NewByteString returns a bytea with the bytes of s, without copying them.
 func NewByteString(s string) Datum { return Datum{kind: KindBytes, s: s} }
 
-// NewUUID makes a uuid.
+// NewUUID returns a uuid value.
 func NewUUID(u [16]byte) Datum {
 	return Datum{kind: KindUUID, n: int64(be64(u[:8])), m: int64(be64(u[8:]))}
 }
 
-// NewDate makes a date of days since 2000-01-01, or DateInfinity, DateMinusInfinity.
+// NewDate returns a date. days counts from 2000-01-01, or is DateInfinity or DateMinusInfinity.
 func NewDate(days int64) Datum { return Datum{kind: KindDate, n: days} }
 
-// NewTime makes a time of microseconds since midnight, 24:00 included.
+// NewTime returns a time from microseconds since midnight. 24:00 is allowed.
 func NewTime(micros int64) Datum { return Datum{kind: KindTime, n: micros} }
 
-// NewTimestamp makes a timestamp of microseconds since 2000-01-01 00:00.
+// NewTimestamp returns a timestamp from microseconds since 2000-01-01 00:00.
 func NewTimestamp(micros int64) Datum { return Datum{kind: KindTimestamp, n: micros} }
 
-// NewTimestampTZ makes a timestamptz of microseconds since 2000-01-01 00:00 UTC.
+// NewTimestampTZ returns a timestamptz from microseconds since 2000-01-01 00:00 UTC.
 func NewTimestampTZ(micros int64) Datum { return Datum{kind: KindTimestampTZ, n: micros} }
 
-// NewInterval makes an interval.
+// NewInterval returns an interval value.
 func NewInterval(v IntervalValue) Datum {
 	return Datum{kind: KindInterval, n: v.Micros, m: int64(v.Months)<<32 | int64(uint32(v.Days))}
 }
 
-// NewJSON makes a json of a valid text, as ParseText accepts it.
+// NewJSON returns a json value. s must be valid JSON, as accepted by ParseText.
 func NewJSON(s string) Datum { return Datum{kind: KindJSON, s: s} }
 
-// NewJSONB makes a jsonb of a normalised text, as NormalizeJSON returns it.
+// NewJSONB returns a jsonb value. The text must be normalized, as returned by NormalizeJSON.
 func NewJSONB(normalised string) Datum { return Datum{kind: KindJSONB, s: normalised} }
 
 // Dim is one dimension of an array: its length and the index of its first
 // element, usually 1.
 type Dim struct{ Len, Lower int32 }
 
-// Array is an array's value. It must not be changed.
+// Array is the value of an array. It must not be modified.
 type Array struct {
 	Elem Type
-	// Dims holds the dimensions, the outermost first; none for an empty array.
+	// Dims holds the dimensions, outermost first. An empty array has none.
 	Dims []Dim
-	// Elems holds the elements, the last dimension varying fastest.
+	// Elems holds the elements in row-major order.
 	Elems []Datum
 }
 
-// MaxElements bounds the arrays that are read from a text or a message, or made by a function: they take 64 MiB.
+// MaxElements limits the length of arrays that are parsed from input or built by a function. An array of this
+// length takes 64 MiB.
 const MaxElements = 64 << 20 / 48
 
-// CheckElements fails with 54000 where an array would have more than MaxElements.
+// CheckElements returns a 54000 error if n exceeds MaxElements.
 func CheckElements(n int) error {
 	if n <= MaxElements {
 		return nil
@@ -201,10 +202,10 @@ func CheckElements(n int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", MaxElements)
 }
 
-// MaxDims is the greatest number of an array's dimensions.
+// MaxDims is the maximum number of dimensions of an array.
 const MaxDims = 6
 
-// NewArray makes an array of one dimension that begins at 1. It keeps elems.
+// NewArray returns a one-dimensional array with lower bound 1. It retains elems.
 func NewArray(elem Type, elems []Datum) Datum {
 	a := Array{Elem: elem.WithMod(-1), Elems: elems}
 	if len(elems) > 0 {
@@ -213,26 +214,27 @@ func NewArray(elem Type, elems []Datum) Datum {
 	return Datum{kind: KindArray, x: &extra{arr: a}}
 }
 
-// NewArrayDims makes an array of several dimensions, whose lengths' product must
-// be the number of elements. It keeps dims and elems.
+// NewArrayDims returns an array with the given dimensions. The product of their lengths must equal len(elems). It
+// retains dims and elems.
 func NewArrayDims(elem Type, dims []Dim, elems []Datum) Datum {
 	return Datum{kind: KindArray, x: &extra{arr: Array{Elem: elem.WithMod(-1), Dims: dims, Elems: elems}}}
 }
 
-// Memory names what a value takes beside its slot: values that share that have the same. It keeps that memory alive.
+// MemoryID identifies the heap memory that a value refers to. Values that share that memory have equal MemoryIDs. A
+// MemoryID keeps the memory from being garbage collected.
 type Memory struct {
 	text  *byte
 	bytes int
 	extra *extra
 }
 
-// Memory returns the name of the value's memory.
+// MemoryID returns the identity of the value's heap memory.
 func (d Datum) Memory() Memory { return Memory{unsafe.StringData(d.s), len(d.s), d.x} }
 
 // IsNull reports whether the value is NULL.
 func (d *Datum) IsNull() bool { return d.kind == KindNull }
 
-// HasNull reports whether one of some values is NULL.
+// HasNull reports whether any of the values is NULL.
 func HasNull(values []Datum) bool {
 	for i := range values {
 		if values[i].IsNull() {
@@ -242,7 +244,7 @@ func HasNull(values []Datum) bool {
 	return false
 }
 
-// Kind returns what the value is.
+// Kind returns the kind of the value.
 func (d *Datum) Kind() Kind { return d.kind }
 
 // Bool returns a boolean.
@@ -265,7 +267,7 @@ func (d *Datum) Float() float64 {
 	return math.Float64frombits(uint64(d.n))
 }
 
-// Numeric returns a numeric, which must not be changed; nil for other kinds.
+// Numeric returns the value of a numeric, or nil for other kinds. The result must not be modified.
 func (d Datum) Numeric() *apd.Decimal {
 	switch {
 	case d.kind != KindNumeric:
@@ -313,7 +315,7 @@ func (d Datum) Interval() IntervalValue {
 	return IntervalValue{Months: int32(d.m >> 32), Days: int32(d.m), Micros: d.n}
 }
 
-// Array returns an array; nil for other kinds.
+// Array returns the value of an array, or nil for other kinds.
 func (d *Datum) Array() *Array {
 	if d.kind != KindArray {
 		return nil

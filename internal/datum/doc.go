@@ -1,53 +1,46 @@
-// Package datum is the values of the database: their types, their order, and
-// their encodings.
+// Package datum implements SQL values: their types, their ordering and their encodings.
 //
-// A [Type] is a PostgreSQL OID with a type modifier. A [Datum] is a value of
-// one of a few kinds ([Kind]), or NULL; it does not know its type, so that what
-// depends on the type (whether an integer is sent in four bytes or eight, how
-// far a character(n) is padded) is told by the caller.
+// A [Type] is a PostgreSQL OID with a type modifier. A [Datum] is NULL or a value of one of a few kinds ([Kind]). A
+// Datum does not store its SQL type. The caller passes the type to the functions that need it, for example to
+// choose between a four-byte and an eight-byte integer, or to pad a character(n).
 //
 // # Encodings
 //
-// Each value can be written in four ways:
+// A value has four encodings:
 //
-//   - as text: [AppendText], [ParseText]. What PostgreSQL 15 writes and reads,
-//     with its errors; a [Format] holds the settings that matter.
-//   - in the binary format of the protocol: [AppendBinary], [ParseBinary].
-//   - as a part of a key: [AppendKey], [DecodeKey]. Byte order is value order.
-//     Parts are strung together; an encoding of the first columns is a prefix of
-//     the keys that begin with these values, and [PrefixEnd] is where they end.
-//     Equality is all that a key keeps: numeric 1.50 and 1.5 have the same bytes.
-//     A table whose key holds numerics without a scale, or intervals, keeps the
-//     columns of the key in the row too.
-//   - self-describing: [AppendDatum], [AppendTuple] for sequences of values (rows
-//     of results, parameters), [AppendRow] for stored rows. These lose nothing, and
-//     the same value always has the same bytes.
+//   - Text ([AppendText], [ParseText]) matches the output, input and errors of PostgreSQL 15. A [Format] holds the
+//     session settings that affect it.
+//   - Binary ([AppendBinary], [ParseBinary]) is the binary format of the PostgreSQL protocol.
+//   - The key encoding ([AppendKey], [DecodeKey]) sorts bytewise in the same order as the values. A key is the
+//     concatenation of its encoded columns. The encoding of the leading columns is therefore a prefix of all keys
+//     that start with those values, and [PrefixEnd] returns the end of that range. Equal values have the same key,
+//     for example numeric 1.50 and 1.5. If a table's key has an interval or a numeric without a scale, the table
+//     also stores the key columns in the row.
+//   - The self-describing encoding is lossless and deterministic. Use [AppendDatum] for one value, [AppendTuple]
+//     for a sequence (result rows, parameters) and [AppendRow] for stored rows.
 //
-// A stored row names its columns by index. A column behind its end is absent:
-// it was added after the row was written, and [DecodeRow] gives it the value
-// that the catalog has for that. [DecodeRow] decodes only the columns that are
-// asked for.
+// A stored row identifies its columns by position. A column beyond the end of the row was added after the row was
+// written, and [DecodeRow] fills in the value that the catalog records for that case. [DecodeRow] decodes only the
+// requested columns.
 //
-// Keys and self-describing encodings are on disk and on the wire between nodes
-// of different versions: they are only ever added to. Their decoders take any
-// input, keep none of it, bound what they allocate by its length, and fail with
-// [ErrMalformed]. Parsers of what clients send fail with *pgerror.Error.
+// The key and self-describing encodings are stored on disk and exchanged between nodes of different versions, so
+// they may only be extended. Their decoders accept arbitrary input and fail with [ErrMalformed]. They allocate
+// memory in proportion to the input, and do not retain it unless documented otherwise. The parsers for client input
+// fail with *pgerror.Error.
 //
 // # Order and equality
 //
-// [Compare], [Equal] and [Hash] agree with each other and with the order of
-// keys: texts by their bytes (collation C), NaN above all numbers, NULL above
-// all values. Values of different kinds do not mix: convert first.
+// [Compare], [Equal] and [Hash] are consistent with each other and with the key order. Strings compare bytewise
+// (collation C), NaN is greater than all numbers, and NULL is greater than all values. Values of different kinds
+// are not coerced, so convert them first.
 //
-// # What is kept how
+// # Representation
 //
-// Dates are days, timestamps microseconds, both since 2000-01-01, as in
-// PostgreSQL; their ends mean infinity. A character(n) is held without its
-// trailing spaces, which makes comparison, length and the cast to text right by
-// itself; [AppendText] and [AppendBinary] pad it by the type's modifier. A json is
-// the text as it came; a jsonb is the text in PostgreSQL's output form, whose
-// numbers compare as numbers. [ViewJSON] moves through both without parsing
-// more than it passes.
+// As in PostgreSQL, dates count days and timestamps count microseconds since 2000-01-01, and the extreme values
+// represent infinity. A character(n) is stored without its trailing spaces, so comparison, length and the cast to
+// text need no special case. [AppendText] and [AppendBinary] pad it according to the type modifier. A json value
+// stores its input text unchanged. A jsonb value stores the text in PostgreSQL's output form, and its numbers
+// compare numerically. [ViewJSON] navigates both lazily, without building a tree.
 //
 //	d, err := datum.ParseText("12.50", datum.NumericOf(10, 2), nil)
 //	...
@@ -56,15 +49,17 @@
 //
 // # Limits
 //
-// A numeric has up to 131072 digits before the point and 16383 behind it, an
-// array up to 6 dimensions, a JSON value is nested up to [MaxJSONDepth] deep, a
-// jsonb has up to [MaxJSONBSize] bytes, and the numbers of an array are not much
-// longer than their input ([MaxGrowth]).
-// Dates go from 4713 BC to 5874897 AD, timestamps to 294276 AD. json and jsonb
-// cannot be keys. 'now', 'today' and their like need [Format].Now: inside
-// partitions, where the time is not known, they are refused. The rules of time
-// zones come with the program, so that they are the same on all replicas: find
-// zones by [ParseTimeZone] and [FindZone], not by package time.
-// PostgreSQL's labelled input like 'y2001m02d04' is read; of POSIX time zones
-// those with daylight saving rules are not, unless they are in the database.
+// Values have these limits:
+//
+//   - A numeric has up to 131072 digits before the decimal point and 16383 after it.
+//   - An array has up to 6 dimensions. Its numerics may not be much larger than their input ([MaxNumericGrowth]).
+//   - JSON is nested at most [MaxJSONDepth] levels deep, and a jsonb has at most [MaxJSONBSize] bytes.
+//   - Dates range from 4713 BC to 5874897 AD, and timestamps end in 294276 AD.
+//   - json has no key encoding. The key encoding of jsonb preserves equality but not order.
+//
+// Inputs such as 'now' and 'today' need [Format].Now. They are rejected inside partitions, which do not know the
+// current time. The time zone database is embedded in the binary so that all replicas use the same rules. Look up
+// zones with [ParseTimeZone] and [FindZone], not with package time. Date/time input accepts PostgreSQL's labeled
+// fields, such as 'y2001m02d04'. It does not accept POSIX time zones with daylight saving rules unless they are in
+// the time zone database.
 package datum

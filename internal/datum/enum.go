@@ -2,17 +2,17 @@ package datum
 
 import "github.com/ssmr/ssmr/internal/pgerror"
 
-// Types that users have made have numbers of their own: from their numbers alone everybody knows what
-// their values are, also who does not know the catalog. An enum has an even one, and arrays of it the next.
+// User-defined types have their own OID range, so that the kind of a value can be derived from its OID without the
+// catalog. An enum has an even OID, and its array type has the next one.
 const (
 	firstUserType = 1 << 29
 	endUserTypes  = 1 << 30
 )
 
-// EnumOID is the number of the enum that is the n-th thing in the catalog.
+// EnumOID returns the OID of the enum whose catalog ID is n.
 func EnumOID(n uint32) uint32 { return firstUserType | n<<1&(firstUserType-1) }
 
-// CatalogNumber is n for the EnumOID of n. Other numbers of the catalog are their own.
+// CatalogNumber is the inverse of EnumOID. It returns other OIDs unchanged.
 func CatalogNumber(oid uint32) uint32 {
 	if oid < firstUserType {
 		return oid
@@ -23,7 +23,7 @@ func CatalogNumber(oid uint32) uint32 {
 // IsEnum reports whether the type is an enum.
 func (t Type) IsEnum() bool { return t.OID >= firstUserType && t.OID < endUserTypes && t.OID&1 == 0 }
 
-// enumType and enumArray are what is known of all enums, and of arrays of them.
+// enumType and enumArray are the type information shared by all enums and by all arrays of enums.
 var (
 	enumType  = typeInfo{kind: KindEnum, len: 4}
 	enumArray = typeInfo{kind: KindArray, len: -1}
@@ -43,14 +43,14 @@ func userType(oid uint32) *typeInfo {
 	return &enumArray
 }
 
-// NewEnum makes a value of an enum. It knows its place in the order of the type's values, and its label,
-// so that who compares or writes it need not know the type.
+// NewEnum returns an enum value. The value carries its sort order and its label, so that it can be compared and
+// printed without the catalog.
 func NewEnum(place int64, label string) Datum { return Datum{kind: KindEnum, n: place, s: label} }
 
-// OfUser reports whether a user has made the type.
+// IsUserDefined reports whether t is an enum, citext, or an array of one of them.
 func (t Type) OfUser() bool { return userType(t.OID) != nil }
 
-// Place is the place of an enum's value in the order of its type.
+// EnumOrder returns the sort order of an enum value within its type.
 func (d Datum) Place() int64 {
 	if d.kind != KindEnum {
 		return 0
@@ -58,13 +58,13 @@ func (d Datum) Place() int64 {
 	return d.n
 }
 
-// parseEnum finds the value of an enum that has a label.
+// parseEnum returns the value of enum t that has the label s.
 func parseEnum(s string, t Type, f *Format) (Datum, error) {
 	if err := CheckText(s); err != nil {
 		return Datum{}, err
 	}
 	if f == nil || f.Names == nil {
-		return Datum{}, pgerror.NotSupported("a label of an enum in a place where the catalog is not known")
+		return Datum{}, pgerror.NotSupported("enum label input without access to the catalog")
 	}
 	name, values := f.Names.EnumValues(t)
 	for _, v := range values {
@@ -75,7 +75,7 @@ func parseEnum(s string, t Type, f *Format) (Datum, error) {
 	return Datum{}, NoLabel(name, s)
 }
 
-// NoLabel is the error of a text that is no value of an enum.
+// InvalidEnumLabel returns the error for a string that is not a label of the enum.
 func NoLabel(enum, label string) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "invalid input value for enum %s: \"%s\"", enum, label)
 }

@@ -2,20 +2,20 @@ package datum
 
 import "time"
 
-// DateOrder says how a date of three numbers like 01/02/2003 is read.
+// DateOrder is the field order used to parse an ambiguous date such as 01/02/2003.
 type DateOrder uint8
 
-// The orders of DateStyle's second word.
+// The values of the second part of the DateStyle setting.
 const (
 	MDY DateOrder = iota
 	DMY
 	YMD
 )
 
-// DateStyle is how dates and times are written.
+// DateStyle is the output format of dates and times.
 type DateStyle uint8
 
-// The styles of DateStyle's first word.
+// The values of the first part of the DateStyle setting.
 const (
 	DateISO DateStyle = iota
 	DateSQL
@@ -23,7 +23,7 @@ const (
 	DateGerman
 )
 
-// IntervalStyle is how intervals are written.
+// IntervalStyle is the output format of intervals.
 type IntervalStyle uint8
 
 // The values of the setting IntervalStyle.
@@ -34,42 +34,41 @@ const (
 	IntervalISO8601
 )
 
-// Format holds the settings that texts of values depend on. A nil *Format and
-// the zero value mean PostgreSQL's defaults, in UTC.
+// Format holds the session settings that affect the text input and output of values. A nil *Format and the zero
+// value both mean PostgreSQL's defaults, in UTC.
 type Format struct {
 	// Location is the session's time zone; nil means UTC.
 	Location      *time.Location
 	DateStyle     DateStyle
-	DateOrder     DateOrder // also how the styles but ISO write a date
+	DateOrder     DateOrder // also affects output in the non-ISO styles
 	IntervalStyle IntervalStyle
 	// ByteaEscape writes bytea in the escape format instead of hex.
 	ByteaEscape bool
-	// RoundFloats writes floats with ExtraFloatDigits more digits than are always
-	// exact (6 and 15): the setting extra_float_digits where it is 0 or below.
-	// Otherwise they are written with the fewest digits that give the same value.
+	// RoundFloats is set if extra_float_digits is 0 or less. Floats are then written with 6 (real) or 15 (double
+	// precision) plus ExtraFloatDigits digits. Otherwise they are written in the shortest form that round-trips.
 	RoundFloats      bool
 	ExtraFloatDigits int
-	// Now is what 'now' and 'today' mean, in microseconds since 2000-01-01 UTC. 0
-	// refuses them with 0A000, as a partition has to.
+	// Now is the time used for inputs such as 'now' and 'today', in microseconds since 2000-01-01 UTC. If it is 0,
+	// as it must be inside a partition, those inputs are rejected with 0A000.
 	Now int64
-	// Names tells what regclass and its like mean. nil refuses names with 0A000, as a partition
-	// has to.
+	// Names resolves enum labels and the names in regclass and similar types. If it is nil, as it must be inside a
+	// partition, those inputs are rejected with 0A000.
 	Names Names
-	// Meter is told of what it costs to read long JSON and arrays; nil: nobody is.
+	// Meter is charged for the work of parsing long values, such as JSON and arrays. It may be nil.
 	Meter Meter
-	// Reserve asks for the memory of a value that may take much more than what it is read from: numbers, arrays, bit
-	// strings and jsonb. nil: there is enough.
+	// Reserve is called to reserve memory for values that may be much larger than their input: numerics, arrays,
+	// bit strings and jsonb. If it is nil, memory is not limited.
 	Reserve func(bytes int64) error
 }
 
-// Names knows the names of what is in the catalog.
+// CatalogNames resolves the names of catalog objects for text input and output.
 type Names interface {
-	// NameOf is how a value of a type like regclass is written; empty where there is nothing of
-	// that number.
+	// NameOf returns the output of oid as type t, such as regclass. It returns "" if no object has that OID.
 	NameOf(t Type, oid uint32) string
-	// OIDOf is the number of what a name means, for a type like regclass.
+	// OIDOf returns the OID of the named object, for a type such as regclass.
 	OIDOf(t Type, name string) (uint32, error)
-	// EnumValues are the name of an enum and its values, in their order; none where there is no such type.
+	// EnumValues returns the name of an enum and its values in sort order. It returns no values if the type does
+	// not exist.
 	EnumValues(t Type) (name string, values []Datum)
 }
 
@@ -80,7 +79,7 @@ func (f *Format) meter() Meter {
 	return f.Meter
 }
 
-// reserve asks for memory before it is taken.
+// reserve reserves memory before it is allocated. f may be nil.
 func (f *Format) reserve(bytes int64) error {
 	if f == nil || f.Reserve == nil {
 		return nil
@@ -88,7 +87,7 @@ func (f *Format) reserve(bytes int64) error {
 	return f.Reserve(bytes)
 }
 
-// location is the time zone of a format that may be nil.
+// location returns the time zone. f may be nil.
 func (f *Format) location() *time.Location {
 	if f == nil || f.Location == nil {
 		return time.UTC

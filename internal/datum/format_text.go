@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Text is what ParseFormat makes an equal format of, as far as that is about how values are written and read: the name
-// of the time zone, and a number behind it for all that is not as by default. It is written into logs.
+// Encode serializes the input and output settings of f for ParseFormat. The result is the zone name, followed by a
+// number that packs the other settings if any differs from its default. It is stored in Raft logs.
 func (f *Format) Text(zone string) string {
 	n := int(f.DateStyle) | int(f.DateOrder)<<2 | int(f.IntervalStyle)<<4
 	if f.ByteaEscape {
@@ -25,7 +25,7 @@ func (f *Format) Text(zone string) string {
 
 const formatMark = "\x00"
 
-// ParseFormat is the inverse of Text. An empty one is nil.
+// ParseFormat is the inverse of Format.Encode. It returns nil for the default format.
 func ParseFormat(text string) (*Format, error) {
 	zone, rest, marked := strings.Cut(text, formatMark)
 	f := &Format{}
@@ -42,7 +42,7 @@ func ParseFormat(text string) (*Format, error) {
 	}
 	n, err := strconv.ParseUint(rest, 10, 16)
 	if err != nil {
-		return nil, pgerror.New(pgerror.InvalidParameterValue, "invalid format of texts: \"%s\"", rest)
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "invalid encoded format settings: \"%s\"", rest)
 	}
 	f.DateStyle, f.DateOrder, f.IntervalStyle = DateStyle(n&3), DateOrder(n>>2&3), IntervalStyle(n>>4&3)
 	f.ByteaEscape, f.RoundFloats, f.ExtraFloatDigits = n>>6&1 == 1, n>>7&1 == 1, -int(n>>8)

@@ -4,7 +4,7 @@ import (
 	"strconv"
 )
 
-// intervalModText is what format_type writes behind "interval".
+// intervalModText returns the suffix that format_type prints after "interval".
 func intervalModText(mod int32) string {
 	text := intervalRange(mod >> 16 & 0x7fff).name()
 	if text != "" {
@@ -16,11 +16,10 @@ func intervalModText(mod int32) string {
 	return text
 }
 
-// intervalRange is the fields that an interval type keeps, as PostgreSQL
-// encodes them in the type modifier.
+// intervalRange is the set of fields that an interval type retains, as PostgreSQL encodes it in the type modifier.
 type intervalRange int32
 
-// The bits of an intervalRange, for the modifiers of ByName.
+// The bits of an intervalRange, for use in the modifiers passed to ByName.
 const (
 	IntervalMonth  = 1 << 1
 	IntervalYear   = 1 << 2
@@ -28,13 +27,13 @@ const (
 	IntervalHour   = 1 << 10
 	IntervalMinute = 1 << 11
 	IntervalSecond = 1 << 12
-	// IntervalFull is all fields: the first of ByName's modifiers where only a
-	// precision is given, and 0xffff is the precision where only fields are.
+	// IntervalFull selects all fields. Pass it as ByName's first modifier if only a precision is given. Pass
+	// IntervalFullPrecision as the second if only fields are given.
 	IntervalFull          = 0x7fff
 	IntervalFullPrecision = 0xffff
 )
 
-// name is the range in SQL; empty for all fields.
+// name returns the SQL spelling of the range, or "" if it has all fields.
 func (r intervalRange) name() string {
 	switch r {
 	case IntervalYear:
@@ -67,7 +66,7 @@ func (r intervalRange) name() string {
 	return ""
 }
 
-// rightmost is the unit of a number without one.
+// rightmost returns the smallest unit in the range, which applies to a number without a unit.
 func (r intervalRange) rightmost() int {
 	switch {
 	case r == IntervalFull || r&IntervalSecond != 0:
@@ -86,7 +85,7 @@ func (r intervalRange) rightmost() int {
 	return unitSecond
 }
 
-// fitInterval drops the fields that the type modifier does not keep.
+// fitInterval truncates v to the fields of the type modifier, and rounds it to the modifier's precision.
 func fitInterval(v IntervalValue, mod int32) IntervalValue {
 	r := intervalRange(mod >> 16 & 0x7fff)
 	switch {
@@ -108,7 +107,7 @@ func fitInterval(v IntervalValue, mod int32) IntervalValue {
 	return v
 }
 
-// intervalParts is an interval as it is written. Each has its own sign.
+// intervalParts is an interval split into its output fields. Each field has its own sign.
 type intervalParts struct {
 	years, months, days int64
 	hours, minutes      int64
@@ -151,7 +150,7 @@ func abs(n int64) int64 {
 	return n
 }
 
-// appendHours writes hours with at least the given number of digits.
+// appendHours appends the absolute value of n, zero-padded to width digits.
 func appendHours(dst []byte, n int64, width int) []byte {
 	if n = abs(n); n < 10 && width == 2 {
 		dst = append(dst, '0')
@@ -167,7 +166,7 @@ func (p *intervalParts) hasTime() bool {
 	return p.hours != 0 || p.minutes != 0 || p.seconds != 0 || p.micros != 0
 }
 
-// appendPostgres: 1 year 2 mons -3 days +04:05:06.7
+// appendPostgres appends the postgres style, for example "1 year 2 mons -3 days +04:05:06.7".
 func (p *intervalParts) appendPostgres(dst []byte) []byte {
 	first, before := true, false
 	unit := func(n int64, name string) {
@@ -204,7 +203,7 @@ func (p *intervalParts) appendPostgres(dst []byte) []byte {
 	return p.appendClock(dst, 2)
 }
 
-// appendClock writes hours, minutes and seconds without a sign.
+// appendClock appends hours, minutes and seconds without a sign.
 func (p *intervalParts) appendClock(dst []byte, width int) []byte {
 	dst = appendHours(dst, p.hours, width)
 	dst = appendTwo(append(dst, ':'), abs(p.minutes))
@@ -212,7 +211,8 @@ func (p *intervalParts) appendClock(dst []byte, width int) []byte {
 	return appendFraction(dst, abs(p.micros))
 }
 
-// appendVerbose: @ 1 year 2 mons -3 days 4 hours 5 mins 6.7 secs ago
+// appendVerbose appends the postgres_verbose style, for example "@ 1 year 2 mons -3 days 4 hours 5 mins 6.7 secs
+// ago".
 func (p *intervalParts) appendVerbose(dst []byte) []byte {
 	dst = append(dst, '@')
 	first, before := true, false
@@ -261,7 +261,8 @@ func (p *intervalParts) appendVerbose(dst []byte) []byte {
 	return dst
 }
 
-// appendStandard: 1-2, 3 4:05:06, or +1-2 -3 +4:05:06 where signs differ.
+// appendStandard appends the sql_standard style, for example "1-2" or "3 4:05:06". With mixed signs it appends
+// "+1-2 -3 +4:05:06".
 func (p *intervalParts) appendStandard(dst []byte) []byte {
 	yearMonth, day, clock := p.years != 0 || p.months != 0, p.days != 0, p.hasTime()
 	negative := p.years < 0 || p.months < 0 || p.days < 0 || p.timeNegative()
@@ -301,7 +302,7 @@ func (p *intervalParts) appendStandard(dst []byte) []byte {
 	return p.appendClock(dst, 1)
 }
 
-// appendISO: P1Y2M-3DT4H5M6.7S
+// appendISO appends the iso_8601 style, for example "P1Y2M-3DT4H5M6.7S".
 func (p *intervalParts) appendISO(dst []byte) []byte {
 	if p.years == 0 && p.months == 0 && p.days == 0 && !p.hasTime() {
 		return append(dst, "PT0S"...)

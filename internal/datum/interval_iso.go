@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// decodeISO reads ISO 8601's P1Y2M3DT4H5M6S, P0001-02-03T04:05:06 and P00010203T040506.
+// decodeISO parses the ISO 8601 forms P1Y2M3DT4H5M6S, P0001-02-03T04:05:06 and P00010203T040506.
 func (d *intervalDecoder) decodeISO(s string) dateError {
 	if len(s) < 2 || s[0] != 'P' {
 		return dateBad
@@ -67,7 +67,8 @@ func (d *intervalDecoder) decodeISO(s string) dateError {
 	return dateOK
 }
 
-// isoUnit adds a number that a letter follows; false if it is none of ISO's.
+// isoUnit adds a number in the unit that letter designates. It returns false if letter is not a valid ISO 8601
+// designator here.
 func (d *intervalDecoder) isoUnit(date bool, letter byte, val int64, f float64) bool {
 	unit := unitNone
 	switch {
@@ -89,7 +90,7 @@ func (d *intervalDecoder) isoUnit(date bool, letter byte, val int64, f float64) 
 	return d.add(unit, val, f)
 }
 
-// isoRest reads the second and perhaps third part of the extended format.
+// isoRest parses the second part and the optional third part of a date or time in the extended format.
 func (d *intervalDecoder) isoRest(s string, separator byte, units ...int) (string, dateError) {
 	for i, unit := range units {
 		val, f, rest, e := isoNumber(s)
@@ -110,7 +111,7 @@ func (d *intervalDecoder) isoRest(s string, separator byte, units ...int) (strin
 	return s, dateOK
 }
 
-// isoNumber reads a number with a fraction perhaps.
+// isoNumber parses a number with an optional fraction.
 func isoNumber(s string) (val int64, f float64, rest string, _ dateError) {
 	i := 0
 	if i < len(s) && s[i] == '-' {

@@ -9,16 +9,16 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// intervalDecoder adds the parts of an interval up.
+// intervalDecoder accumulates the fields of interval input.
 type intervalDecoder struct {
-	years, months, days int64 // each within 32 bits
+	years, months, days int64 // each must fit in 32 bits
 	micros              int64
 	overflow            bool
-	mask                int // units seen, as bits; the upper ones say milliseconds etc.
+	mask                int // one bit for each unit that has been seen
 	negative            bool
 }
 
-// add32 adds to a part that must stay within 32 bits.
+// add32 adds n*scale to part, and sets d.overflow if the result does not fit in 32 bits.
 func (d *intervalDecoder) add32(part *int64, n, scale int64) {
 	n = d.mul(n, scale)
 	if n > math.MaxInt32 || n < math.MinInt32 {
@@ -52,7 +52,7 @@ func (d *intervalDecoder) addMicros(n int64) {
 	d.micros = sum
 }
 
-// fractMicros adds a fraction of a unit of scale microseconds.
+// fractMicros adds f*scale microseconds, rounded.
 func (d *intervalDecoder) fractMicros(f float64, scale int64) {
 	f *= float64(scale)
 	n := int64(f)
@@ -64,7 +64,7 @@ func (d *intervalDecoder) fractMicros(f float64, scale int64) {
 	d.addMicros(n)
 }
 
-// fractDays adds a fraction of a unit of scale days.
+// fractDays adds f*scale days. The remaining fraction of a day is added as microseconds.
 func (d *intervalDecoder) fractDays(f float64, scale int64) {
 	f *= float64(scale)
 	n := int64(f)
@@ -76,7 +76,7 @@ func (d *intervalDecoder) fractYears(f float64, scale int64) {
 	d.add32(&d.months, int64(math.RoundToEven(f*float64(scale)*12)), 1)
 }
 
-// add adds val and a fraction of a unit; false if there is no such unit.
+// add adds val+f of the given unit. It returns false if the unit is not valid in an interval.
 func (d *intervalDecoder) add(unit int, val int64, f float64) bool {
 	switch unit {
 	case unitMicrosecond:
@@ -121,7 +121,7 @@ func (d *intervalDecoder) negate() {
 	d.years, d.months, d.days, d.micros = -d.years, -d.months, -d.days, -d.micros
 }
 
-// parseInterval reads an interval; mod tells the unit of a number without one.
+// parseInterval parses an interval. The type modifier mod determines the unit of a number that has none.
 func parseInterval(s string, mod int32, f *Format) (Datum, error) {
 	if err := CheckText(s); err != nil {
 		return Datum{}, err
@@ -153,8 +153,8 @@ func parseInterval(s string, mod int32, f *Format) (Datum, error) {
 	return NewInterval(IntervalValue{int32(months), int32(d.days), d.micros}), nil
 }
 
-// decode reads fields from the last to the first: a unit stands behind its
-// number. standard has a sign in front mean all fields, as SQL's standard has it.
+// decode interprets the fields from last to first, because a unit follows its number. If standard is set, a single
+// leading sign applies to all fields, as in the SQL standard.
 func (d *intervalDecoder) decode(l *fieldList, r intervalRange, standard bool) dateError {
 	if standard && l.n > 0 && l.field[0].text[0] == '-' {
 		d.negative = true
@@ -213,8 +213,8 @@ func (d *intervalDecoder) decode(l *fieldList, r intervalRange, standard bool) d
 	return dateOK
 }
 
-// The clock takes the bits of hours, minutes and all below; a fraction of a
-// second those of milli- and microseconds too.
+// Masks of the units that a field covers. An hh:mm:ss field covers hours and all smaller units. Fractional seconds
+// also cover milliseconds and microseconds.
 const (
 	maskSubseconds = 1<<unitMicrosecond | 1<<unitMillisecond
 	maskClock      = 1<<unitHour | 1<<unitMinute | 1<<unitSecond | maskSubseconds
@@ -225,7 +225,7 @@ func (d *intervalDecoder) clock(text string, r intervalRange, negative bool) (in
 	if e != dateOK {
 		return 0, e
 	}
-	d.micros = 0 // what a fraction of a day has put there is lost, as in PostgreSQL
+	d.micros = 0 // discards any fraction of a day seen so far, as PostgreSQL does
 	d.addMicros(d.mul(c.hour, microsPerHour))
 	d.addMicros(int64(c.minute)*microsPerMinute + int64(c.second)*microsPerSecond + c.micros)
 	if negative || d.negative {
@@ -234,7 +234,7 @@ func (d *intervalDecoder) clock(text string, r intervalRange, negative bool) (in
 	return maskClock, dateOK
 }
 
-// number reads a number of a unit, or years-months.
+// number parses a number in the given unit, or a years-months pair.
 func (d *intervalDecoder) number(text string, unit int) (mask, newUnit int, _ dateError) {
 	end := 0
 	if text[0] == '-' || text[0] == '+' {
@@ -287,7 +287,7 @@ func (d *intervalDecoder) number(text string, unit int) (mask, newUnit int, _ da
 		mask |= maskSubseconds
 	}
 	if unit == unitHour {
-		unit = unitDay // of a number before it
+		unit = unitDay // a bare number before the hours means days
 	}
 	return mask, unit, dateOK
 }

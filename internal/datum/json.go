@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// JSONKind is what a JSON value is. The order is that of jsonb's comparison.
+// JSONKind is the type of a JSON value. The constants are in jsonb sort order.
 type JSONKind uint8
 
 // The kinds of JSON values.
@@ -18,7 +18,7 @@ const (
 	JSONObject
 )
 
-// String names the kind as jsonb_typeof does.
+// String returns the name that jsonb_typeof uses for the kind.
 func (k JSONKind) String() string {
 	names := [...]string{"null", "string", "number", "boolean", "array", "object"}
 	if int(k) < len(names) {
@@ -27,20 +27,19 @@ func (k JSONKind) String() string {
 	return "unknown"
 }
 
-// JSONValue is a view of a JSON value within a valid text. Nothing is parsed
-// before it is asked for; moving through the value takes no memory.
+// JSONValue is a view of a value within valid JSON text. It is parsed lazily, and navigating it does not allocate.
 type JSONValue struct {
 	raw   string // without surrounding white space
-	meter Meter  // nil: none
+	meter Meter  // may be nil
 }
 
-// Metered returns the view with a meter for all that is read of the value through it.
+// Metered returns a view that charges m for everything that is read through it.
 func (v JSONValue) Metered(m Meter) JSONValue {
 	v.meter = m
 	return v
 }
 
-// ViewJSON returns the view of a json or jsonb; of JSON null for other kinds.
+// ViewJSON returns a view of a json or jsonb value. For other kinds it returns a view of JSON null.
 func ViewJSON(d Datum) JSONValue {
 	if d.kind != KindJSON && d.kind != KindJSONB {
 		return JSONValue{raw: "null"}
@@ -61,7 +60,7 @@ func (v JSONValue) trimmed() JSONValue {
 
 func isJSONSpace(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }
 
-// Kind says what the value is.
+// Kind returns the JSON type of the value.
 func (v JSONValue) Kind() JSONKind {
 	if v.raw == "" {
 		return JSONNull
@@ -81,11 +80,11 @@ func (v JSONValue) Kind() JSONKind {
 	return JSONNumber
 }
 
-// Raw is the value's JSON text as it stands.
+// Raw returns the unmodified JSON text of the value.
 func (v JSONValue) Raw() string { return v.raw }
 
-// Text is what ->> returns: a string's content, the JSON text of all else. ok
-// is false for null. A string that no text can hold (\u0000) is 22P05.
+// Text returns the value as the ->> operator does: the contents of a string, or the JSON text of any other value.
+// ok is false for null. A string that cannot be represented as text (\u0000) is a 22P05 error.
 func (v JSONValue) Text() (s string, ok bool, err error) {
 	switch v.Kind() {
 	case JSONNull:
@@ -103,8 +102,8 @@ func (v JSONValue) Text() (s string, ok bool, err error) {
 	return v.raw, true, nil
 }
 
-// Len is the number of elements of an array or fields of an object (fields of a
-// json that appear twice count twice); 0 for all else.
+// Len returns the number of elements of an array or fields of an object, and 0 for a scalar. Duplicate keys in a
+// json value are counted each time.
 func (v JSONValue) Len() int {
 	n := 0
 	w := v.walk()
@@ -116,8 +115,8 @@ func (v JSONValue) Len() int {
 	}
 }
 
-// Field returns an object's field (the last of that name, as PostgreSQL does);
-// false if there is none or the value is no object.
+// Field returns the named field of an object. With duplicate keys it returns the last, as PostgreSQL does. It
+// returns false if the field is missing or v is not an object.
 func (v JSONValue) Field(name string) (JSONValue, bool) {
 	if v.Kind() != JSONObject {
 		return JSONValue{}, false
@@ -136,8 +135,8 @@ func (v JSONValue) Field(name string) (JSONValue, bool) {
 	}
 }
 
-// Element returns an array's element from 0, from the end if negative; false if
-// there is none or the value is no array.
+// Element returns the array element at the zero-based index i. A negative index counts from the end. It returns
+// false if i is out of range or v is not an array.
 func (v JSONValue) Element(i int) (JSONValue, bool) {
 	if v.Kind() != JSONArrayKind {
 		return JSONValue{}, false
@@ -177,7 +176,7 @@ func (v JSONValue) Elements() iter.Seq[JSONValue] {
 	}
 }
 
-// Fields iterates over an object's names, decoded, and values.
+// Fields iterates over the unescaped keys and the values of an object.
 func (v JSONValue) Fields() iter.Seq2[string, JSONValue] {
 	return func(yield func(string, JSONValue) bool) {
 		if v.Kind() != JSONObject {
@@ -193,11 +192,11 @@ func (v JSONValue) Fields() iter.Seq2[string, JSONValue] {
 	}
 }
 
-// jsonWalk goes through the members of an array or object.
+// jsonIterator iterates over the members of an array or object.
 type jsonWalk struct {
-	rest   string // behind the bracket or the last member
+	rest   string // text that has not been read yet
 	object bool
-	name   string // of the last member, with quotes
+	name   string // key of the current member, still quoted
 	meter  Meter
 }
 
@@ -209,7 +208,7 @@ func (v JSONValue) walk() jsonWalk {
 	return jsonWalk{rest: v.raw[1:], object: k == JSONObject, meter: v.meter}
 }
 
-// next returns the next member; the name is decoded, and empty in an array.
+// next returns the next member with its unescaped key. In an array the key is empty.
 func (w *jsonWalk) next() (name string, v JSONValue, ok bool) {
 	if v, ok = w.skip(); ok && w.object {
 		name, _ = unquoteJSON(w.name, w.meter)
@@ -217,7 +216,7 @@ func (w *jsonWalk) next() (name string, v JSONValue, ok bool) {
 	return name, v, ok
 }
 
-// skip returns the next member and leaves its name in w.name.
+// skip returns the next member without unescaping its key, which it leaves in w.name.
 func (w *jsonWalk) skip() (JSONValue, bool) {
 	w.punctuation()
 	before := len(w.rest)
@@ -254,7 +253,7 @@ func (w *jsonWalk) isNamed(name string) bool {
 	return ok && decoded == name
 }
 
-// jsonExtent is the length of the valid value at the beginning of s.
+// jsonValueLen returns the length of the valid JSON value at the start of s.
 func jsonExtent(s string, m Meter) int {
 	depth, look := 0, meterBytes
 	for i := 0; i < len(s); i++ {

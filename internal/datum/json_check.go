@@ -6,15 +6,15 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// MaxJSONDepth bounds the nesting of a JSON value; deeper ones are 54001.
+// MaxJSONDepth limits the nesting of a JSON value. Deeper values are rejected with 54001.
 const MaxJSONDepth = 1000
 
-// CheckJSON reports whether the text is valid JSON, with PostgreSQL's error (22P02).
+// CheckJSON returns PostgreSQL's error (22P02) if s is not valid JSON.
 func CheckJSON(s string) error { return checkJSON(s, nil) }
 
 func checkJSON(s string, m Meter) error { return (&jsonLexer{text: s, meter: m}).check() }
 
-// check walks over all of the text.
+// check validates the entire text.
 func (l *jsonLexer) check() error {
 	err := CheckTextLong(l.text, l.meter)
 	if err != nil {
@@ -26,18 +26,18 @@ func (l *jsonLexer) check() error {
 	return cmp.Or(Spent(l.meter, len(l.text)), err)
 }
 
-// jsonLexer walks a JSON text.
+// jsonLexer scans and validates JSON text.
 type jsonLexer struct {
 	text string
 	pos  int
-	// decode has the escapes in strings checked as a conversion to text needs it:
-	// surrogates are paired, and there is no \u0000.
+	// decode enables the checks needed to convert strings to text: surrogates must be paired, and \u0000 is not
+	// allowed.
 	decode bool
 	meter  Meter
-	told   int // of pos, to the meter
+	told   int // position up to which the meter has been charged
 }
 
-// spend tells the meter how far the lexer has come.
+// spend charges the meter for the text scanned since the last charge.
 func (l *jsonLexer) spend() error {
 	units := 4 * int64(l.pos-l.told)
 	if l.told = l.pos; l.meter == nil {
@@ -57,7 +57,7 @@ func (l *jsonLexer) space() {
 	}
 }
 
-// jsonSpace is the length of the white space at the beginning of s; that of s where the meter refuses.
+// jsonSpace returns the length of the leading whitespace in s. If the meter fails, it returns len(s).
 func jsonSpace(s string, m Meter) int {
 	for i := range len(s) {
 		if !isJSONSpace(s[i]) {
@@ -70,8 +70,7 @@ func jsonSpace(s string, m Meter) int {
 	return len(s)
 }
 
-// token finds the extent of the token that begins here, for messages; ok tells
-// whether it is one of JSON.
+// token returns the token at the current position, for error messages. ok reports whether it is a valid JSON token.
 func (l *jsonLexer) token() (text string, ok bool) {
 	rest := l.text[l.pos:]
 	switch c := rest[0]; {
@@ -97,12 +96,12 @@ func (l *jsonLexer) token() (text string, ok bool) {
 	return rest[:1], false
 }
 
-// isWord reports whether a character belongs to a word that is not JSON.
+// isWord reports whether c can be part of a bare word, such as true or an invalid token.
 func isWord(c byte) bool {
 	return isAlpha(c) || isDigit(c) || c == '_' || c >= 0x80
 }
 
-// expected complains that something else stands here.
+// expected returns the syntax error for finding something other than what at the current position.
 func (l *jsonLexer) expected(what string) error {
 	l.space()
 	if l.pos >= len(l.text) {
@@ -119,7 +118,7 @@ func (l *jsonLexer) expected(what string) error {
 	return l.bad("Expected %s, but found \"%s\".", what, text)
 }
 
-// end checks that nothing follows.
+// end checks that only whitespace remains.
 func (l *jsonLexer) end() error {
 	l.space()
 	if l.pos < len(l.text) {
@@ -128,7 +127,7 @@ func (l *jsonLexer) end() error {
 	return nil
 }
 
-// is takes a punctuation character if it is next.
+// accept consumes the punctuation character c if it comes next, and reports whether it did.
 func (l *jsonLexer) is(c byte) bool {
 	l.space()
 	if l.pos < len(l.text) && l.text[l.pos] == c {
@@ -138,7 +137,7 @@ func (l *jsonLexer) is(c byte) bool {
 	return false
 }
 
-// value walks over a value.
+// value validates and skips one value.
 func (l *jsonLexer) value(depth int) error {
 	if depth > MaxJSONDepth {
 		return pgerror.New("54001", "stack depth limit exceeded").
@@ -222,8 +221,7 @@ func (l *jsonLexer) array(depth int) error {
 	}
 }
 
-// numberEnd returns the length of the number's token; ok is false where the
-// token is no number.
+// numberEnd returns the length of the number token at the start of s. ok is false if it is not a valid JSON number.
 func numberEnd(s string) (n int, ok bool) {
 	digits := func() bool {
 		start := n

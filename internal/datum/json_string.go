@@ -7,9 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// string walks over a string.
+// string validates and skips a string.
 func (l *jsonLexer) string() error {
-	start, high := l.pos, false // high: a high surrogate precedes
+	start, high := l.pos, false // high is true after a high surrogate
 	for l.pos++; l.pos < len(l.text); l.pos++ {
 		if l.pos-l.told > meterBytes {
 			if err := l.spend(); err != nil {
@@ -77,7 +77,7 @@ func (l *jsonLexer) surrogate(which string) error {
 	return l.bad("Unicode low surrogate must follow a high surrogate.")
 }
 
-// checkRune checks what \u gave; it returns whether a low surrogate must follow.
+// checkRune validates the code point of a \u escape. It reports whether a low surrogate must follow.
 func (l *jsonLexer) checkRune(r rune, high bool) (bool, error) {
 	switch {
 	case r >= 0xd800 && r < 0xdc00:
@@ -121,8 +121,8 @@ func hex4(s string) (rune, bool) {
 	return r, true
 }
 
-// unquoteJSON decodes a string with its quotes. ok is false where no text can
-// hold it. Where the meter refuses, the text means nothing.
+// unquoteJSON decodes a quoted JSON string. ok is false if the string cannot be represented as text. If the meter
+// fails, the result is meaningless.
 func unquoteJSON(s string, m Meter) (text string, ok bool) {
 	if len(s) < 2 {
 		return "", false
@@ -169,8 +169,8 @@ func unquoteJSON(s string, m Meter) (text string, ok bool) {
 	return string(b), true
 }
 
-// unquoteRune decodes what follows \u, a second surrogate included; n is 0
-// where it is nothing that a text can hold.
+// unquoteRune decodes the digits after \u, including the second half of a surrogate pair. n is 0 if the character
+// cannot be represented in text.
 func unquoteRune(s string) (r rune, n int) {
 	r, ok := hex4(s)
 	switch {
@@ -188,12 +188,12 @@ func unquoteRune(s string) (r rune, n int) {
 	return 0x10000 + (r-0xd800)<<10 + (low - 0xdc00), 10
 }
 
-// AppendJSONString appends a text as a JSON string, as PostgreSQL writes it.
+// AppendJSONString appends s as a JSON string, escaped as in PostgreSQL.
 func AppendJSONString(dst []byte, s string) []byte {
 	return append(appendEscaped(append(dst, '"'), s), '"')
 }
 
-// appendEscaped appends what stands between the quotes of a JSON string.
+// appendEscaped appends s with JSON escaping, without the surrounding quotes.
 func appendEscaped(dst []byte, s string) []byte {
 	for i := range len(s) {
 		switch c := s[i]; c {
@@ -220,5 +220,5 @@ func appendEscaped(dst []byte, s string) []byte {
 	return dst
 }
 
-// QuoteJSON returns a text as a JSON string, as PostgreSQL writes it.
+// QuoteJSON returns s as a JSON string, escaped as in PostgreSQL.
 func QuoteJSON(s string) string { return string(AppendJSONString(nil, s)) }

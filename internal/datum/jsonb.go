@@ -11,8 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// NormalizeJSON returns the text of the jsonb that a JSON text means, in
-// PostgreSQL's output form; 22P02 if it is not valid.
+// NormalizeJSON converts JSON text to PostgreSQL's output form of jsonb. Invalid JSON is a 22P02 error.
 func NormalizeJSON(s string) (string, error) { return normalizeJSON(s, nil) }
 
 func normalizeJSON(s string, f *Format) (string, error) {
@@ -23,7 +22,7 @@ func normalizeJSON(s string, f *Format) (string, error) {
 	}
 	n := jsonNormalizer{rest: s, format: f, meter: m}
 	n.room = len(s) + len(s)/8
-	if err := f.reserve(2 * int64(n.room)); err != nil { // with the string that is made of it
+	if err := f.reserve(2 * int64(n.room)); err != nil { // for the buffer and the final string
 		return "", err
 	}
 	n.out = make([]byte, 0, n.room)
@@ -37,20 +36,20 @@ func normalizeJSON(s string, f *Format) (string, error) {
 	return string(n.out), nil
 }
 
-// MaxJSONBSize bounds the normal form of a jsonb, in bytes.
+// MaxJSONBSize limits the size of a normalized jsonb value, in bytes.
 const MaxJSONBSize = 64 << 20
 
-// jsonNormalizer goes through a valid text once and writes its normal form.
+// jsonNormalizer converts valid JSON text to the normalized jsonb form in one pass.
 type jsonNormalizer struct {
 	rest   string
 	out    []byte
 	format *Format
-	meter  Meter // the format's
-	told   int   // of out, to the meter
-	room   int   // of out, that memory was asked for
+	meter  Meter // format.Meter, or nil
+	told   int   // length of out up to which the meter has been charged
+	room   int   // length of out for which memory is reserved
 }
 
-// jsonMember is a field that is written: where in the output it lies, and its name ends.
+// jsonMember holds the offsets of one object field in the output. colon is the end of its key.
 type jsonMember struct{ start, colon, end int32 }
 
 func (n *jsonNormalizer) space() {
@@ -59,7 +58,7 @@ func (n *jsonNormalizer) space() {
 	}
 }
 
-// is takes a punctuation character if it is next.
+// accept consumes the punctuation character c if it comes next, and reports whether it did.
 func (n *jsonNormalizer) is(c byte) bool {
 	n.space()
 	if n.rest == "" || n.rest[0] != c {
@@ -69,7 +68,7 @@ func (n *jsonNormalizer) is(c byte) bool {
 	return true
 }
 
-// scalar takes what is no array and no object.
+// scalar consumes and returns a string, number, boolean or null.
 func (n *jsonNormalizer) scalar() string {
 	n.space()
 	end := jsonExtent(n.rest, n.meter)
@@ -117,9 +116,9 @@ func (n *jsonNormalizer) value() error {
 	return nil
 }
 
-// string writes a valid string, which has its quotes, with the escapes that AppendJSONString would use.
+// string appends a valid, quoted JSON string, converting its escapes to those that AppendJSONString uses.
 func (n *jsonNormalizer) string(raw string) error {
-	if err := Spent(n.meter, len(raw)); err != nil { // it may have refused before the string's end was found
+	if err := Spent(n.meter, len(raw)); err != nil { // raw is incomplete if the meter has already failed
 		return err
 	}
 	pace := pace{meter: n.meter}
@@ -193,8 +192,7 @@ func (n *jsonNormalizer) object() error {
 	return nil
 }
 
-// reorder puts the fields behind start in order; of the same name only the last
-// stays.
+// reorder sorts the object fields in n.out[start:] by key. For duplicate keys it keeps only the last field.
 func (n *jsonNormalizer) reorder(start int, members []jsonMember) error {
 	byName := func(a, b jsonMember) int {
 		return compareQuoted(n.out[a.start:a.colon], n.out[b.start:b.colon])
@@ -202,7 +200,7 @@ func (n *jsonNormalizer) reorder(start int, members []jsonMember) error {
 	if err := Sort(n.meter, members, byName); err != nil {
 		return err
 	}
-	// Who nests objects has what is in them copied at each level.
+	// Charge for the copy, because nested objects are copied again at every level.
 	pace := pace{meter: n.meter, told: start}
 	if err := pace.reached(len(n.out)); err != nil {
 		return err
@@ -221,7 +219,7 @@ func (n *jsonNormalizer) reorder(start int, members []jsonMember) error {
 	return nil
 }
 
-// compareNames is the order of the fields of a jsonb.
+// compareNames orders jsonb keys: by length, then bytewise.
 func compareNames(a, b string) int {
 	if len(a) != len(b) {
 		return cmpOrdered(len(a), len(b))
@@ -229,7 +227,7 @@ func compareNames(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-// compareQuoted is compareNames of names as they are written.
+// compareQuoted is like compareNames, for keys that are still quoted and escaped.
 func compareQuoted(a, b []byte) int {
 	if bytes.IndexByte(a, '\\') < 0 && bytes.IndexByte(b, '\\') < 0 {
 		if len(a) != len(b) {
@@ -242,15 +240,15 @@ func compareQuoted(a, b []byte) int {
 	return compareNames(x, y)
 }
 
-// compareJSONB orders normalised texts as PostgreSQL orders jsonb.
+// compareJSONB compares two normalized jsonb values in PostgreSQL's order.
 func compareJSONB(a, b string, m Meter) int {
 	if a == b {
 		return 0
 	}
 	va, vb := JSONValue{a, m}.trimmed(), JSONValue{b, m}.trimmed()
 	ka, kb := va.Kind(), vb.Kind()
-	// At the top a scalar counts as an array of one: greater than the empty array,
-	// less than all others.
+	// At the top level, a scalar counts as a one-element array. It is greater than the empty array and less than
+	// all other arrays.
 	switch {
 	case ka == JSONArrayKind && kb < JSONArrayKind:
 		if va.Len() == 0 {
@@ -279,14 +277,14 @@ func compareJSONValues(a, b JSONValue, depth int) int {
 		_ = parseDecimal(&y, b.raw, b.meter)
 		return compareNumeric(&x, &y)
 	case JSONBool:
-		return strings.Compare(a.raw, b.raw) // f before t
+		return strings.Compare(a.raw, b.raw) // "false" sorts before "true"
 	case JSONArrayKind, JSONObject:
 		return compareContainers(a, b, depth)
 	}
 	return 0
 }
 
-// compareContainers compares the numbers of members, then member by member.
+// compareContainers compares two arrays or objects by their length, and then member by member.
 func compareContainers(a, b JSONValue, depth int) int {
 	if c := cmpOrdered(a.Len(), b.Len()); c != 0 {
 		return c
@@ -307,7 +305,7 @@ func compareContainers(a, b JSONValue, depth int) int {
 	}
 }
 
-// hashJSONB hashes so that 1.0 and 1 give the same.
+// hashJSONB hashes a jsonb value. Equal numbers, such as 1.0 and 1, have the same hash.
 func hashJSONB(h uint64, s string, m Meter) uint64 {
 	return hashJSONValue(h, JSONValue{s, m}.trimmed(), 0)
 }

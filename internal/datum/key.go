@@ -10,46 +10,44 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// How a part of a key looks. They are on disk and do not change.
+// The key encoding of each kind. It is stored on disk and must not change.
 //
 //	NULL                     FE
-//	integers, dates, times   order-preserving integer: 80 to FD, 0 to 8 bytes
+//	integers, dates, times   order-preserving integer: 80 to FD, then 0 to 8 bytes
 //	booleans                 01 or 02
 //	texts, byteas            01, the bytes with 00 escaped as 00 FF, 00 01
-//	citexts                  as texts, in lower case
-//	floats                   01, 8 bytes: IEEE with the sign's order mended
+//	citexts                  like texts, in lowercase
+//	floats                   01, 8 bytes: IEEE 754 bits, transformed to sort bytewise
 //	uuids                    01, 16 bytes
-//	enums                    the place as an integer, the label as a text
-//	intervals                days and microseconds, two integers
+//	enums                    the sort order as an integer, the label as a text
+//	intervals                days and microseconds, as two integers
 //	numerics                 see appendNumericKey
-//	arrays                   01 and the element for each one, 00, the dimensions
+//	arrays                   01 before each element, 00, the dimensions
 const (
 	keyNull = 0xfe
 	keyHead = 0x01
 
-	keyIntZero  = 0x88 // the integer 0
-	keyIntSmall = 109  // the greatest integer of one byte
-	keyIntMax   = 0xfd // head of a positive integer of 8 bytes
+	keyIntZero  = 0x88 // encoding of the integer 0
+	keyIntSmall = 109  // largest integer that is encoded in one byte
+	keyIntMax   = 0xfd // first byte of a positive 8-byte integer
 )
 
-// AppendKey appends the encoding of a value of the type as a part of a key. The
-// bytes order as the values do (NULL last), equal values have equal bytes, and
-// no encoding is the prefix of another, so that parts can be strung together
-// and the encoding of the first columns is a prefix of all keys that begin with
-// these values (see PrefixEnd). Of jsonb only equal values have equal
-// bytes: their order is another one. json is refused with 0A000.
+// AppendKey appends the key encoding of d, a value of type t. Encodings sort bytewise in the same order as the
+// values, with NULL last, and equal values have equal encodings. No encoding is a prefix of another, so columns can
+// be concatenated. The encoding of the leading columns is then a prefix of all keys that start with those values
+// (see PrefixEnd). For jsonb, the encoding preserves equality but not order. json is rejected with 0A000.
 //
-// Of a value that takes MaxKeyPart bytes or more only the beginning is encoded. No stored key is so long, and it
-// orders among those as the whole value would.
+// A value of MaxKeyPart bytes or more is truncated. No stored key is that long, so the truncated key sorts among
+// stored keys exactly as the full value would.
 func AppendKey(dst []byte, d Datum, t Type) ([]byte, error) {
 	if len(d.s) > MaxKeyPart || d.kind == KindArray {
-		key, err := appendLongKey(nil, &d, t, MaxKeyPart, nil) // dst would escape
+		key, err := appendLongKey(nil, &d, t, MaxKeyPart, nil) // passing dst would make it escape to the heap
 		return append(dst, key...), err
 	}
 	return appendShortKey(dst, &d, t)
 }
 
-// appendShortKey encodes what is no array.
+// appendShortKey encodes any value other than an array.
 func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	switch d.kind {
 	case KindNull:
@@ -81,8 +79,8 @@ func appendShortKey(dst []byte, d *Datum, t Type) ([]byte, error) {
 	return dst, pgerror.NotSupported("a key of type %s", t)
 }
 
-// appendJSONBKey encodes the text of a jsonb without the zeros at the ends of fractions, which are all that equal ones differ in. end is as for
-// appendLongKey.
+// appendJSONBKey encodes the text of a jsonb without the trailing zeros of fractions, which are the only difference
+// between equal jsonb values. See appendLongKey for end.
 func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error) {
 	for dst = append(dst, keyHead); s != "" && len(dst) < end; {
 		piece := s[:min(len(s), MaxKeyPart)]
@@ -111,15 +109,15 @@ func appendJSONBKey(dst []byte, s string, end int, m Meter) (_ []byte, err error
 	return append(dst, 0, 1), nil
 }
 
-// MaxKeyPart is the size from which on AppendKey cuts a value.
+// MaxKeyPart is the size in bytes at which AppendKey truncates a value.
 const MaxKeyPart = 64 << 10
 
-// AppendWholeKey is AppendKey that cuts nothing. It fails where the meter, which may be nil, refuses.
+// AppendUntruncatedKey is like AppendKey, but never truncates. It charges m, which may be nil, and fails if m does.
 func AppendWholeKey(dst []byte, d Datum, t Type, m Meter) ([]byte, error) {
 	return appendLongKey(dst, &d, t, math.MaxInt, m)
 }
 
-// appendLongKey encodes no more of a value when the key has reached a length.
+// appendLongKey encodes a value that may be long. It truncates the value once dst has reached the length end.
 func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, err error) {
 	switch {
 	case d.kind == KindArray:
@@ -143,8 +141,8 @@ func appendLongKey(dst []byte, d *Datum, t Type, end int, m Meter) (_ []byte, er
 	return append(dst, 0, 1), Spent(m, len(d.s))
 }
 
-// AppendKeyPrefix appends the beginning that the encodings of all texts (or
-// byteas) have that begin with the given one: for LIKE 'abc%'.
+// AppendKeyPrefix appends the common prefix of the keys of all text or bytea values that start with d. It is used
+// for LIKE 'abc%'.
 func AppendKeyPrefix(dst []byte, d Datum) []byte {
 	return appendKeyBytes(append(dst, keyHead), d.s[:min(len(d.s), MaxKeyPart)])
 }
@@ -160,8 +158,8 @@ func appendKeyBytes(dst []byte, s string) []byte {
 	}
 }
 
-// PrefixEnd returns the first key that is greater than all keys that begin with
-// the prefix; nil where there is none. It does not change prefix.
+// PrefixEnd returns the smallest key that is greater than all keys with the given prefix, or nil if there is none.
+// It does not modify prefix.
 func PrefixEnd(prefix []byte) []byte {
 	n := len(prefix)
 	for n > 0 && prefix[n-1] == 0xff {
@@ -175,8 +173,8 @@ func PrefixEnd(prefix []byte) []byte {
 	return end
 }
 
-// appendKeyInt appends an integer: small ones in one byte, others in a head that
-// tells sign and length and as few bytes as hold them.
+// appendKeyInt appends an order-preserving integer. A small one takes a single byte. Any other takes a byte for the
+// sign and length, followed by as few bytes as possible.
 func appendKeyInt(dst []byte, n int64) []byte {
 	if n >= 0 && n <= keyIntSmall {
 		return append(dst, keyIntZero+byte(n))
@@ -201,7 +199,7 @@ func appendKeyInt(dst []byte, n int64) []byte {
 
 func decodeKeyInt(b []byte) (int64, []byte, error) {
 	if len(b) == 0 || b[0] < keyIntZero-8 || b[0] > keyIntMax {
-		return 0, nil, malformed("integer of a key")
+		return 0, nil, malformed("invalid integer in key")
 	}
 	head := b[0]
 	if head >= keyIntZero && head <= keyIntZero+keyIntSmall {
@@ -212,19 +210,19 @@ func decodeKeyInt(b []byte) (int64, []byte, error) {
 		size, n = keyIntZero-int(head), -1
 	}
 	if len(b) <= size {
-		return 0, nil, malformed("integer of a key")
+		return 0, nil, malformed("invalid integer in key")
 	}
 	for _, c := range b[1 : 1+size] {
 		n = n<<8 | int64(c)
 	}
 	var again [9]byte
 	if string(appendKeyInt(again[:0], n)) != string(b[:1+size]) {
-		return 0, nil, malformed("integer of a key")
+		return 0, nil, malformed("invalid integer in key")
 	}
 	return n, b[1+size:], nil
 }
 
-// floatKey orders floats as unsigned integers: -0 is 0, NaN is the greatest.
+// floatKey maps a float to an unsigned integer with the same order. -0 equals 0, and NaN is the greatest.
 func floatKey(f float64) uint64 {
 	switch {
 	case f == 0:
@@ -253,7 +251,7 @@ func appendUint64(dst []byte, v uint64) []byte {
 	return append(dst, byte(v>>56), byte(v>>48), byte(v>>40), byte(v>>32), byte(v>>24), byte(v>>16), byte(v>>8), byte(v))
 }
 
-// Heads of numerics in order.
+// The first byte of an encoded numeric, in sort order.
 const (
 	keyMinusInfinity = iota + 1
 	keyNegative
@@ -263,10 +261,9 @@ const (
 	keyNaN
 )
 
-// appendNumericKey: a finite number other than 0 is 0.d1d2d3... x 10^e with d1
-// not 0 and no 0 at the end. After its head come e as an integer, the digits by
-// pairs, each pair as a byte 1 to 100, and 0. All but the head is complemented
-// for a negative number.
+// appendNumericKey appends the key encoding of a numeric. A finite, nonzero number is written as 0.d1d2d3... x
+// 10^e, without leading or trailing zeros. The first byte is followed by e as an integer, then each pair of digits
+// as a byte from 1 to 100, then 0. For a negative number, all bytes but the first are complemented.
 func appendNumericKey(dst []byte, d *apd.Decimal) []byte {
 	switch {
 	case d.Form == apd.Infinite && d.Negative:

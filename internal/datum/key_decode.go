@@ -7,10 +7,9 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// DecodeKey is the inverse of AppendKey for a whole key: one value for each
-// type. It gives values that are equal to the originals; what equality does not
-// see is lost (a numeric's trailing zeros, unless the type has a scale; the way
-// an interval was split into months, days and microseconds).
+// DecodeKey is the inverse of AppendKey for a whole key, with one value per type. The values are equal to the
+// originals, but may not be identical. A numeric loses its trailing zeros unless its type has a scale. An interval
+// loses its original split into months, days and microseconds.
 func DecodeKey(b []byte, types []Type) ([]Datum, error) {
 	values := make([]Datum, len(types))
 	var err error
@@ -20,7 +19,7 @@ func DecodeKey(b []byte, types []Type) ([]Datum, error) {
 		}
 	}
 	if len(b) > 0 {
-		return nil, malformed("bytes are left over")
+		return nil, malformed("trailing bytes")
 	}
 	return values, nil
 }
@@ -49,27 +48,27 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 	case KindEnum:
 		n, rest, err := decodeKeyInt(b)
 		if err != nil || len(rest) == 0 {
-			return Datum{}, nil, malformed("enum of a key")
+			return Datum{}, nil, malformed("invalid enum in key")
 		}
 		s, rest, err := decodeKeyString(rest)
 		return NewEnum(n, s), rest, err
 	case KindBool:
 		if b[0] != 1 && b[0] != 2 {
-			return Datum{}, nil, malformed("boolean of a key")
+			return Datum{}, nil, malformed("invalid boolean in key")
 		}
 		return NewBool(b[0] == 2), b[1:], nil
 	case KindUUID:
 		if len(b) < 17 || b[0] != keyHead {
-			return Datum{}, nil, malformed("uuid of a key")
+			return Datum{}, nil, malformed("invalid uuid in key")
 		}
 		return Datum{kind: k, n: int64(be64(b[1:])), m: int64(be64(b[9:]))}, b[17:], nil
 	case KindFloat:
 		if len(b) < 9 || b[0] != keyHead {
-			return Datum{}, nil, malformed("float of a key")
+			return Datum{}, nil, malformed("invalid float in key")
 		}
 		f := floatOfKey(be64(b[1:]))
 		if floatKey(f) != be64(b[1:]) {
-			return Datum{}, nil, malformed("float of a key")
+			return Datum{}, nil, malformed("invalid float in key")
 		}
 		return NewFloat(f), b[9:], nil
 	case KindInterval:
@@ -79,19 +78,19 @@ func DecodeKeyPart(b []byte, t Type) (d Datum, rest []byte, err error) {
 	case KindArray:
 		return decodeArrayKey(b, t)
 	}
-	return Datum{}, nil, malformed("type of a key")
+	return Datum{}, nil, malformed("unsupported type in key")
 }
 
 func decodeKeyString(b []byte) (string, []byte, error) {
 	if b[0] != keyHead {
-		return "", nil, malformed("text of a key")
+		return "", nil, malformed("invalid text in key")
 	}
 	b = b[1:]
-	var s []byte // only if something is escaped
+	var s []byte // allocated only if there are escapes
 	for {
 		i := bytes.IndexByte(b, 0)
 		if i < 0 || i+1 >= len(b) {
-			return "", nil, malformed("text of a key")
+			return "", nil, malformed("invalid text in key")
 		}
 		switch b[i+1] {
 		case 1:
@@ -103,12 +102,12 @@ func decodeKeyString(b []byte) (string, []byte, error) {
 			s = append(s, b[:i+1]...)
 			b = b[i+2:]
 		default:
-			return "", nil, malformed("text of a key")
+			return "", nil, malformed("invalid text in key")
 		}
 	}
 }
 
-// decodeIntervalKey splits into months only where the days would not fit.
+// decodeIntervalKey decodes an interval. It uses months only if the days do not fit in an int32.
 func decodeIntervalKey(b []byte) (Datum, []byte, error) {
 	days, b, err := decodeKeyInt(b)
 	if err != nil {
@@ -119,17 +118,17 @@ func decodeIntervalKey(b []byte) (Datum, []byte, error) {
 		return Datum{}, nil, err
 	}
 	if micros < 0 || micros >= microsPerDay {
-		return Datum{}, nil, malformed("interval of a key")
+		return Datum{}, nil, malformed("invalid interval in key")
 	}
 	months, rest := int64(0), clampInt32(days)
 	if rest != days {
 		months = clampInt32(days / 30)
 		rest = clampInt32(days - months*30)
 	}
-	// What months and days cannot hold came from the microseconds.
+	// Any days that fit in neither field must have come from the microseconds.
 	if excess := days - months*30 - rest; excess != 0 {
 		if excess > math.MaxInt64/microsPerDay-1 || excess < math.MinInt64/microsPerDay {
-			return Datum{}, nil, malformed("interval of a key")
+			return Datum{}, nil, malformed("invalid interval in key")
 		}
 		micros += excess * microsPerDay
 	}
@@ -153,7 +152,7 @@ func decodeNumericKey(b []byte, t Type) (Datum, []byte, error) {
 			return Datum{}, nil, err
 		}
 	default:
-		return Datum{}, nil, malformed("numeric of a key")
+		return Datum{}, nil, malformed("invalid numeric in key")
 	}
 	if _, scale, ok := t.PrecisionScale(); ok && x.dec.Form == apd.Finite && int(-x.dec.Exponent) < scale {
 		rescale(&x.dec, &x.dec, scale)
@@ -161,7 +160,7 @@ func decodeNumericKey(b []byte, t Type) (Datum, []byte, error) {
 	return numericOf(x), rest, nil
 }
 
-// decodeNumericDigits decodes what follows the head of a number other than 0.
+// decodeNumericDigits decodes the exponent and digits that follow the first byte of a finite, nonzero numeric.
 func decodeNumericDigits(d *apd.Decimal, b []byte, negative bool) ([]byte, error) {
 	flip := byte(0)
 	if negative {
@@ -179,13 +178,13 @@ func decodeNumericDigits(d *apd.Decimal, b []byte, negative bool) ([]byte, error
 	b = b[n-len(left):]
 	end := bytes.IndexByte(b, flip)
 	if end <= 0 || e > MaxNumericDigits || e < -MaxNumericScale || end > (MaxNumericDigits+MaxNumericScale)/2+1 {
-		return nil, malformed("numeric of a key")
+		return nil, malformed("invalid numeric in key")
 	}
 	digits := make([]byte, 0, 2*end)
 	for _, c := range b[:end] {
 		pair := (c ^ flip) - 1
 		if pair > 99 {
-			return nil, malformed("numeric of a key")
+			return nil, malformed("invalid numeric in key")
 		}
 		digits = append(digits, '0'+pair/10, '0'+pair%10)
 	}
@@ -193,11 +192,11 @@ func decodeNumericDigits(d *apd.Decimal, b []byte, negative bool) ([]byte, error
 		digits = digits[:len(digits)-1]
 	}
 	if digits[0] == '0' || digits[len(digits)-1] == '0' || int64(len(digits))-e > MaxNumericScale {
-		return nil, malformed("numeric of a key")
+		return nil, malformed("invalid numeric in key")
 	}
 	var raw apd.Decimal
 	if !setCoeff(&raw.Coeff, string(digits), nil) {
-		return nil, malformed("numeric of a key")
+		return nil, malformed("invalid numeric in key")
 	}
 	raw.Negative, raw.Exponent = negative, int32(e)-int32(len(digits))
 	setNumeric(d, &raw)
@@ -215,18 +214,18 @@ func decodeArrayKey(b []byte, t Type) (Datum, []byte, error) {
 		x.arr.Elems, b = append(x.arr.Elems, e), rest
 	}
 	if len(b) == 0 || b[0] != 0 {
-		return Datum{}, nil, malformed("array of a key")
+		return Datum{}, nil, malformed("invalid array in key")
 	}
 	n, b, err := decodeKeyInt(b[1:])
 	if err != nil || n < 0 || n > MaxDims {
-		return Datum{}, nil, malformed("array of a key")
+		return Datum{}, nil, malformed("invalid array in key")
 	}
 	dims := make([]Dim, n)
 	total := int64(min(n, 1))
 	for i := range dims {
 		var v int64
 		if v, b, err = decodeKeyInt(b); err != nil || v < 0 || v > int64(len(x.arr.Elems)) {
-			return Datum{}, nil, malformed("array of a key")
+			return Datum{}, nil, malformed("invalid array in key")
 		}
 		dims[i].Len = int32(v)
 		total = min(total*v, math.MaxInt32)
@@ -234,12 +233,12 @@ func decodeArrayKey(b []byte, t Type) (Datum, []byte, error) {
 	for i := range dims {
 		var v int64
 		if v, b, err = decodeKeyInt(b); err != nil || v != int64(int32(v)) {
-			return Datum{}, nil, malformed("array of a key")
+			return Datum{}, nil, malformed("invalid array in key")
 		}
 		dims[i].Lower = int32(v)
 	}
 	if total != int64(len(x.arr.Elems)) {
-		return Datum{}, nil, malformed("array of a key")
+		return Datum{}, nil, malformed("invalid array in key")
 	}
 	if n > 0 {
 		x.arr.Dims = dims

@@ -1,8 +1,7 @@
 package datum
 
-// LeastBytes is what a value takes at least where AppendText or AppendBinary writes it, for
-// who has to know before there is memory for it. It is exact for texts and JSON; quotes and
-// escapes within arrays and bytea are not counted.
+// MinOutputBytes returns a lower bound for the size of the output of AppendText or AppendBinary, so that callers
+// can reserve memory first. It is exact for text and JSON. It ignores the quotes and escapes in arrays and bytea.
 func (d *Datum) LeastBytes() int64 {
 	switch d.kind {
 	case KindText:

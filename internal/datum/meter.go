@@ -11,22 +11,22 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Meter bounds what is done with long values. Spend is told of about so many bytes that
-// are read or compared. Once it has failed, it must go on failing: what was being done ends
-// early, with a result that means nothing.
+// WorkMeter limits the work done on long values, and lets it be canceled. Spend is called with the approximate
+// number of bytes read or compared. Once Spend has failed, it must keep failing. The operation then ends early, and
+// its result is meaningless.
 type Meter interface{ Spend(units int64) error }
 
-// meterBytes is how much of a long value is read without a word to the Meter.
+// meterChunkBytes is how many bytes of a long value are processed between two calls to the WorkMeter.
 const meterBytes = 64 << 10
 
-// spent reports whether a meter, which may be nil, refuses what has been done.
+// chargeFails charges units to m, which may be nil, and reports whether that failed.
 func spent(m Meter, units int) bool { return m != nil && m.Spend(int64(units)) != nil }
 
-// appendLong is append in pieces; see Spent.
+// appendLong appends s in chunks and charges m for each. If m fails, the output is incomplete (see ChargeBytes).
 func appendLong(dst []byte, s string, m Meter) []byte {
 	const piece = 16 * meterBytes
 	if len(s) > piece {
-		dst, _ = grow(m, dst, len(s)) // the meter will refuse, too
+		dst, _ = grow(m, dst, len(s)) // after an error, the charge below fails as well
 	}
 	for m != nil && len(s) > piece {
 		if dst, s = append(dst, s[:piece]...), s[piece:]; spent(m, piece) {
@@ -36,20 +36,20 @@ func appendLong(dst []byte, s string, m Meter) []byte {
 	return append(dst, s...)
 }
 
-// grow is turns.Grow under a meter, which may be nil.
+// grow is like turns.Grow, but is canceled through m, which may be nil.
 func grow[T any](m Meter, list []T, n int) ([]T, error) {
 	if len(list)+n < longArray {
-		m = nil // a stopper takes an allocation
+		m = nil // avoid allocating a stopper for short slices
 	}
 	return turns.Grow(stopper(m), list, n)
 }
 
-// stopper asks a meter, which may be nil, whether work is to end.
+// stopper adapts m, which may be nil, to a turns.Stopper.
 func stopper(m Meter) turns.Stopper {
 	switch m := m.(type) {
 	case nil:
 		return nil
-	case interface{ Stopper() turns.Stopper }: // it looks only after some work
+	case interface{ Stopper() turns.Stopper }: // preferred, because Spend(0) may skip the cancellation check
 		return m.Stopper()
 	}
 	return meterStopper{m}
@@ -59,13 +59,12 @@ type meterStopper struct{ Meter }
 
 func (m meterStopper) Err() error { return m.Spend(0) }
 
-// stopperMeter is a Meter that only asks whether work is to end.
+// stopperMeter is a WorkMeter that only checks for cancellation.
 type stopperMeter struct{ turns.Stopper }
 
 func (s stopperMeter) Spend(int64) error { return s.Err() }
 
-// CompareLong is Compare for values that may be long: texts, arrays, rows, jsonb and citext, whose
-// comparison goes through all that is in them.
+// CompareMetered is like Compare, but charges m while it compares long text, citext, jsonb, array and row values.
 func CompareLong(a, b Datum, m Meter) int {
 	switch {
 	case a.kind != b.kind:
@@ -83,14 +82,14 @@ func CompareLong(a, b Datum, m Meter) int {
 		for len(a.s) > piece && len(b.s) > piece && a.s[:piece] == b.s[:piece] && !spent(m, piece/4) {
 			a.s, b.s = a.s[piece:], b.s[piece:]
 		}
-		if len(a.s) > piece && len(b.s) > piece { // they differ there, or the meter has refused
+		if len(a.s) > piece && len(b.s) > piece { // they differ in this chunk, or the meter has failed
 			a.s, b.s = a.s[:piece], b.s[:piece]
 		}
 	}
 	return Compare(a, b)
 }
 
-// HashLong is Hash for values that may be long.
+// HashMetered is like Hash, but charges m for long values.
 func HashLong(seed uint64, d Datum, m Meter) uint64 {
 	h := hashKind(seed, d.kind)
 	switch {
@@ -108,7 +107,7 @@ func HashLong(seed uint64, d Datum, m Meter) uint64 {
 	return mix(h ^ sum.Sum64())
 }
 
-// pieces yields a text in pieces, that of a citext in lower case. It ends early where the meter, which may be nil, refuses.
+// chunks yields the value's string in chunks, lowercased for citext. It stops early if m, which may be nil, fails.
 func (d *Datum) pieces(m Meter) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for s := d.s; len(s) > 0; {
@@ -127,10 +126,11 @@ func (d *Datum) pieces(m Meter) iter.Seq[string] {
 	}
 }
 
-// cost is about what it takes to go through an element once, without the elements that it has itself.
+// cost returns the approximate work to process one element, excluding any nested elements.
 func (d *Datum) cost() int { return 16 + len(d.s) + int(d.x.bytes()) }
 
-// Clone returns the value with memory of its own: see RowReader. It fails where the meter, which may be nil, refuses.
+// Clone returns a deep copy of the value, for example to keep a value from a RowReader. It charges m, which may be
+// nil, and fails if m does.
 func (d Datum) Clone(m Meter) (_ Datum, err error) {
 	if len(d.s) > meterBytes {
 		own, err := turns.Append(stopper(m), nil, bytesOf(d.s))
@@ -154,13 +154,14 @@ func (d Datum) Clone(m Meter) (_ Datum, err error) {
 	return d, err
 }
 
-// pace tells a meter, which may be nil, how far the reading or writing of a long value has come.
+// meteredProgress charges a meter, which may be nil, as the reading or writing of a long value advances.
 type pace struct {
 	meter Meter
 	told  int
 }
 
-// reached fails where the meter refuses. It tells nothing of the first meterBytes.
+// reached records that offset has been reached. It charges the meter once more than meterChunkBytes have
+// accumulated, and returns the meter's error.
 func (p *pace) reached(offset int) error {
 	if offset-p.told <= meterBytes {
 		return nil
@@ -176,8 +177,8 @@ func (p *pace) tell(offset int) error {
 	return p.meter.Spend(units)
 }
 
-// Spent tells a meter, which may be nil, of a value of so many bytes that was read or written, unless it is short.
-// It fails where what AppendTextLong or AppendBinaryLong has written may be incomplete.
+// ChargeBytes charges m, which may be nil, for a value of the given size, unless the value is short. Call it after
+// AppendTextMetered or AppendBinaryMetered: it returns an error if their output may be incomplete.
 func Spent(m Meter, bytes int) error {
 	if m == nil || bytes < meterBytes/16 {
 		return nil

@@ -9,18 +9,18 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// An inet, or a cidr, is the bytes below, whose order is PostgreSQL's order of networks:
+// An inet or cidr is stored as the following bytes, which sort in PostgreSQL's order of networks:
 //
-//	family (4 or 6), address with the bits behind the mask cleared, bits of the mask, the bits that were cleared
+//	family (4 or 6), address with the host bits cleared, prefix length, host bits
 //
-// The last part is missing where all of them are 0, as in every cidr. A macaddr is its six bytes.
+// The host bits are omitted if they are all 0, as in every cidr. A macaddr is stored as its six bytes.
 
 // isNetwork reports whether the type is inet, cidr or macaddr.
 func (t Type) isNetwork() bool {
 	return t.OID == Inet.OID || t.OID == CIDR.OID || t.OID == MACAddr.OID
 }
 
-// NewInet makes an inet; of a network, a cidr too.
+// NewInet returns an inet value. If p has no host bits set, the result is also a valid cidr.
 func NewInet(p netip.Prefix) Datum {
 	family, network := byte(6), p.Masked().Addr().AsSlice()
 	if p.Addr().Is4() {
@@ -38,7 +38,7 @@ func NewInet(p netip.Prefix) Datum {
 	return NewBytes(b)
 }
 
-// Inet returns an inet or a cidr: an address, and the bits of its mask.
+// Inet returns the address and prefix length of an inet or cidr.
 func (d Datum) Inet() netip.Prefix {
 	size := 16
 	if strings.HasPrefix(d.s, "\x04") {
@@ -55,7 +55,8 @@ func (d Datum) Inet() netip.Prefix {
 	return netip.PrefixFrom(a, min(int(d.s[1+size]), 8*size))
 }
 
-// appendNetwork appends the text of an inet, a cidr or a macaddr. An inet that is one address has no mask.
+// appendNetwork appends the text of an inet, cidr or macaddr. The prefix length is omitted for an inet that is a
+// single host.
 func appendNetwork(dst []byte, d Datum, t Type) []byte {
 	if t.OID == MACAddr.OID {
 		for i, c := range []byte(d.s) {
@@ -74,7 +75,8 @@ func appendNetwork(dst []byte, d Datum, t Type) []byte {
 	return strconv.AppendInt(append(dst, '/'), int64(p.Bits()), 10)
 }
 
-// HostText writes an address as PostgreSQL does: one of IPv6 that has nothing but four bytes ends as one of IPv4.
+// HostText formats an address as PostgreSQL does. An IPv6 address in which only the last four bytes are set ends in
+// dotted IPv4 notation.
 func HostText(a netip.Addr) string {
 	if b := a.As16(); a.Is6() && [12]byte(b[:12]) == [12]byte{} && (b[12] != 0 || b[13] != 0) {
 		return "::" + netip.AddrFrom4([4]byte(b[12:])).String()
@@ -110,8 +112,8 @@ func parseNetwork(s string, t Type) (Datum, error) {
 	return NewInet(p), nil
 }
 
-// parseIPv4 reads up to four numbers. Those that are missing are 0, which needs a mask, or a cidr: that has
-// the mask of the numbers, or of the address's class if that is longer.
+// parseIPv4 parses up to four octets. Missing octets are 0, and are allowed only with an explicit mask or in a
+// cidr. The default prefix length of a cidr covers the given octets or the address's class, whichever is longer.
 func parseIPv4(s string, masked, cidr bool) (a netip.Addr, bits int, ok bool) {
 	var b [4]byte
 	n := 0
@@ -142,8 +144,8 @@ func parseIPv4(s string, masked, cidr bool) (a netip.Addr, bits int, ok bool) {
 	return netip.AddrFrom4(b), bits, n == len(b) || masked || cidr
 }
 
-// parseMAC reads six numbers of two digits, with colons or hyphens between them, or twelve digits that
-// have one of these, or a point, after every third or second pair.
+// parseMAC parses a MAC address. It accepts six octets separated by colons or hyphens, or twelve hex digits that
+// are optionally split into two or three equal blocks.
 func parseMAC(s string) (Datum, error) {
 	body := trimSpace(s)
 	if pairs := strings.FieldsFunc(body, func(c rune) bool { return c == ':' || c == '-' }); len(pairs) == 6 {
@@ -177,13 +179,13 @@ func parseMAC(s string) (Datum, error) {
 	return NewBytes(b[:]), nil
 }
 
-// The families of addresses in the binary format.
+// Address family codes in the binary format.
 const (
 	binaryIPv4 = 2
 	binaryIPv6 = 3
 )
 
-// appendNetworkBinary: family, bits of the mask, whether it is a cidr, length of the address, address.
+// appendNetworkBinary appends the family, the prefix length, an is-cidr flag, the address length and the address.
 func appendNetworkBinary(dst []byte, d Datum, t Type) []byte {
 	if t.OID == MACAddr.OID {
 		return append(dst, d.s...)

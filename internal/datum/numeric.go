@@ -12,15 +12,14 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Bounds of a numeric, as PostgreSQL has them.
+// Limits of a numeric, the same as in PostgreSQL.
 const (
-	MaxNumericDigits = 131072 // before the decimal point
-	MaxNumericScale  = 16383  // behind it
+	MaxNumericDigits = 131072 // digits before the decimal point
+	MaxNumericScale  = 16383  // digits after the decimal point
 )
 
-// setNumeric copies a decimal in the form that numerics have: the exponent is
-// the negative display scale, from 0 to -MaxNumericScale. What has too many
-// digits before the point becomes infinite, see CheckNumeric.
+// setNumeric copies src to dst in canonical form, in which the exponent is the negated display scale, from 0 to
+// -MaxNumericScale. A value with too many digits before the decimal point becomes infinite (see CheckNumeric).
 func setNumeric(dst, src *apd.Decimal) {
 	switch src.Form {
 	case apd.Finite:
@@ -53,7 +52,7 @@ func CheckNumeric(d *apd.Decimal) error {
 	if d.Form != apd.Finite || d.Coeff.Sign() == 0 {
 		return nil
 	}
-	// The number of bits bounds the number of digits; count only in doubt.
+	// The bit length gives a cheap upper bound. Count the digits only if that bound is too high.
 	e := int64(d.Exponent)
 	if e > MaxNumericDigits || int64(d.Coeff.BitLen())*30103/100000+1+e > MaxNumericDigits && d.NumDigits()+e > MaxNumericDigits {
 		return numericOverflow()
@@ -65,7 +64,7 @@ func numericOverflow() error {
 	return pgerror.New(pgerror.NumericValueOutOfRange, "value overflows numeric format")
 }
 
-// pow10 is 10 to the power of n, n >= 0.
+// pow10 returns 10 to the power of n, for n >= 0.
 func pow10(n int64) *apd.BigInt {
 	p := apd.NewBigInt(10)
 	if n <= 18 {
@@ -78,8 +77,8 @@ func pow10(n int64) *apd.BigInt {
 	return p.Exp(p, apd.NewBigInt(n), nil)
 }
 
-// rescale sets dst to a finite src with the given number of digits behind the
-// point, which may be negative, rounded half away from zero. dst may be src.
+// rescale sets dst to the finite src, rounded half away from zero to scale digits after the decimal point. scale
+// may be negative, and dst may be src.
 func rescale(dst, src *apd.Decimal, scale int) {
 	negative, shift := src.Negative, int64(scale)+int64(src.Exponent)
 	switch {
@@ -100,9 +99,9 @@ func rescale(dst, src *apd.Decimal, scale int) {
 	dst.Negative = negative && dst.Coeff.Sign() != 0
 }
 
-// RoundNumeric returns a number with the given number of digits behind the point
-// (before it, if negative), rounded half away from zero as PostgreSQL rounds,
-// never more than a numeric can have. NaN and infinities stay what they are.
+// RoundNumeric rounds d half away from zero, as PostgreSQL does, to scale digits after the decimal point. A
+// negative scale rounds to the left of the point. scale is clamped to the limits of numeric. NaN and infinities are
+// returned unchanged.
 func RoundNumeric(d *apd.Decimal, scale int) *apd.Decimal {
 	out := new(apd.Decimal)
 	if d.Form != apd.Finite {
@@ -146,7 +145,7 @@ func fitNumeric(d *apd.Decimal, precision, scale int) (*apd.Decimal, error) {
 	return out, nil
 }
 
-// Scale is the number of digits behind the point that a numeric is written with.
+// Scale returns the display scale of a numeric: the number of digits printed after the decimal point.
 func Scale(d *apd.Decimal) int {
 	if d.Form != apd.Finite || d.Exponent >= 0 {
 		return 0
@@ -188,7 +187,7 @@ func numericRank(d *apd.Decimal) int {
 	return 1
 }
 
-// appendNumericText writes a numeric with its display scale; see Spent.
+// appendNumericText appends a numeric with its display scale. If m fails, the output is invalid (see ChargeBytes).
 func appendNumericText(dst []byte, d *apd.Decimal, m Meter) []byte {
 	switch {
 	case d.Form == apd.Infinite && d.Negative:
@@ -214,7 +213,7 @@ func appendNumericText(dst []byte, d *apd.Decimal, m Meter) []byte {
 	if scale == 0 {
 		return dst
 	}
-	// At least one digit stands before the point.
+	// Pad with zeros so that at least one digit precedes the decimal point.
 	if missing := scale + 1 - (len(dst) - start); missing > 0 {
 		n := len(dst)
 		for range missing {
@@ -286,8 +285,8 @@ func specialNumber(s string) (apd.Form, bool) {
 	return 0, false
 }
 
-// scanDecimal takes digits, a point and an exponent apart: the digits without
-// the point, how many of them stand behind it, the exponent (saturated).
+// scanDecimal splits a decimal literal into its digits without the point, the number of digits after the point, and
+// the exponent. The exponent saturates instead of overflowing.
 func scanDecimal(s string) (digits string, point int, exponent int64, ok bool) {
 	i := 0
 	for i < len(s) && isDigit(s[i]) {
@@ -328,8 +327,8 @@ func scanDecimal(s string) (digits string, point int, exponent int64, ok bool) {
 	return digits, point, exponent, i == len(s)
 }
 
-// appendPlain writes a finite number's text as the numeric that it means would
-// be written, without making one; false if it has too many digits.
+// appendCanonicalNumber appends the finite number in s as a numeric would print it, without constructing a numeric.
+// It returns false if the number has too many digits.
 func appendPlain(dst []byte, s string) ([]byte, bool) {
 	if len(s) > maxShortText {
 		return dst, false
@@ -368,7 +367,8 @@ func appendPlain(dst []byte, s string) ([]byte, bool) {
 	return dst, true
 }
 
-// setCoeff sets c to a string of digits; false if there are too many. See Spent.
+// setCoeff sets c from a string of digits, and returns false if there are too many. If m fails, c is invalid (see
+// ChargeBytes).
 func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
 	for len(digits) > 1 && digits[0] == '0' {
 		digits = digits[1:]
@@ -394,28 +394,31 @@ func setCoeff(c *apd.BigInt, digits string, m Meter) bool {
 	return true
 }
 
-// manyDigits take about a millisecond to read or write.
+// manyDigits is the number of digits that takes about a millisecond to parse or print.
 const manyDigits = 32 << 10
 
-// appendDigits appends the digits of c, many of them by turns.Aside; see Spent.
+// appendDigits appends the decimal digits of c. It converts a very long number through turns.Aside, so that the
+// caller can be canceled. If m fails, the output is invalid (see ChargeBytes).
 func appendDigits(dst []byte, c *apd.BigInt, m Meter) []byte {
 	if m == nil || c.BitLen()*3/10 < manyDigits {
 		return c.Append(dst, 10)
 	}
 	own := c.MathBigInt()
-	_ = m.Spend(meterBytes) // where it refuses, nothing is begun
+	_ = m.Spend(meterBytes) // if this fails, the conversion below does not start
 	digits, err := turns.Aside(stopper(m), func() ([]byte, error) { return own.Append(nil, 10), nil })
 	if _ = m.Spend(meterBytes + 1); err != nil {
-		return append(dst, strings.Repeat("9", manyDigits)...) // so many that Spent asks the meter
+		return append(dst, strings.Repeat("9", manyDigits)...) // long enough that ChargeBytes checks the meter
 	}
 	return append(dst, digits...)
 }
 
-// chunkDigits are as many as package big reads as fast as anybody: what it takes grows with their square.
+// chunkDigits is the longest digit string that is passed to math/big directly. Its parsing time grows
+// quadratically.
 const chunkDigits = 1 << 10
 
-// setDigits sets x to a string of digits, and returns the last power of ten that it has needed: 10^chunkDigits, or the
-// square of a square of it. The front is multiplied by that, and the rest, which is as long as the power says, added.
+// setDigits sets x from a string of digits by divide and conquer. It splits off a tail of chunkDigits*2^k digits,
+// and computes head*power + tail with power = 10^len(tail). It returns power for reuse by its caller, or nil if it
+// did not split.
 func setDigits(x *big.Int, digits string, m Meter) (power *big.Int) {
 	if len(digits) <= chunkDigits {
 		x.SetString(digits, 10)

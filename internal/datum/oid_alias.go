@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// appendOIDAlias writes a value of regclass or its like: 0 is "-", and what has no name is a number.
+// appendOIDAlias appends a value of regclass or a similar type. OID 0 is printed as "-", and an OID without a name
+// as a number.
 func appendOIDAlias(dst []byte, d Datum, t Type, f *Format) []byte {
 	if d.n == 0 {
 		return append(dst, '-')
@@ -21,7 +22,7 @@ func appendOIDAlias(dst []byte, d Datum, t Type, f *Format) []byte {
 	return strconv.AppendInt(dst, d.n, 10)
 }
 
-// parseOIDAlias reads a number, or a name that the catalog knows.
+// parseOIDAlias parses a numeric OID or the name of a catalog object.
 func parseOIDAlias(s string, t Type, f *Format) (Datum, error) {
 	if s == "-" {
 		return NewInt(0), nil
@@ -34,13 +35,13 @@ func parseOIDAlias(s string, t Type, f *Format) (Datum, error) {
 		return Datum{}, err
 	}
 	if f == nil || f.Names == nil {
-		return Datum{}, pgerror.NotSupported("a name as %s in a place where the catalog is not known", t)
+		return Datum{}, pgerror.NotSupported("name input for type %s without access to the catalog", t)
 	}
 	oid, err := f.Names.OIDOf(t, s)
 	return NewInt(int64(oid)), err
 }
 
-// parseXID reads a transaction's number as PostgreSQL does: what is no number is 0.
+// parseXID parses a transaction ID. As in PostgreSQL, non-numeric input yields 0.
 func parseXID(s string) Datum {
 	s = trimSpace(s)
 	end := strings.IndexFunc(s, func(c rune) bool { return c < '0' || c > '9' })
@@ -51,7 +52,8 @@ func parseXID(s string) Datum {
 	return NewInt(int64(uint32(n)))
 }
 
-// A "char" is one byte. What is not ASCII is held as it is written, as \ooo; 0 is empty.
+// parseQuotedChar parses a "char", which is a single byte. A non-ASCII byte is stored in its output form \ooo, and
+// the zero byte as the empty string.
 
 func parseQuotedChar(s string) Datum {
 	if len(s) == 4 && s[0] == '\\' {
@@ -86,13 +88,13 @@ func quotedCharByte(s string) byte {
 	return s[0]
 }
 
-// NewVector makes an int2vector or oidvector: an array that counts from 0. It keeps elems.
+// NewCatalogVector returns an int2vector or oidvector, which is an array with lower bound 0. It retains elems.
 func NewVector(t Type, elems []Datum) Datum {
 	elem, _ := t.Elem()
 	return NewArrayDims(elem, []Dim{{int32(len(elems)), 0}}, elems)
 }
 
-// appendVector writes numbers with spaces between them.
+// appendVector appends the elements of an int2vector or oidvector, separated by spaces.
 func appendVector(dst []byte, a *Array) []byte {
 	for i, e := range a.Elems {
 		if i > 0 {

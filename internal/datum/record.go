@@ -8,30 +8,31 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// RowType says what the fields of a row are called, and of which types they are. It is never changed.
+// RowType holds the field names and types of a row value. It is immutable.
 type RowType struct {
 	Names []string
 	Types []Type
 }
 
-// MaxRecordBytes bounds a row: about what it takes in memory if nothing in it is shared, and its text. Each row
-// within a row doubles the quotes in it, so that none is nested deeper than maxRecordDepth.
+// MaxRecordBytes limits the size of a row value. The size is roughly its memory without sharing, plus the escapes
+// in its text form. Each level of nesting doubles the quotes, so no row within the limit is nested deeper than
+// maxRecordDepth.
 const (
 	MaxRecordBytes = 64 << 20
 	maxRecordDepth = 30
 )
 
-// NewRecord makes the value of a row. It keeps the fields. A row that is too large is refused with 54000.
+// NewRecord returns a row value, which retains fields. A row larger than MaxRecordBytes is rejected with 54000.
 func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 	escaped, size := int64(0), extraBytes
 	for i := range fields {
 		f := &fields[i]
 		n := f.escaped()
-		escaped += 2*n + 2 // with its own quotes
+		escaped += 2*n + 2 // includes the quotes around the field
 		size += f.MemoryBytes() + n
 		switch {
 		case f.kind == KindArray:
-			size += n // which the array has in its own text
+			size += n // the array's own text form also escapes them
 		case t.Types[i].OID == Char.OID:
 			size += int64(max(t.Types[i].Mod, 0))
 		}
@@ -42,7 +43,7 @@ func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 	return Datum{kind: KindRecord, n: escaped, m: size, x: &extra{row: t, arr: Array{Elems: fields}}}, nil
 }
 
-// escaped is about how many characters of a value's text are written twice where it is a field of a row.
+// escapeCount estimates how many characters of the value's text must be doubled if it is a field of a row.
 func (d *Datum) escaped() int64 {
 	switch d.kind {
 	case KindText, KindJSON, KindJSONB, KindBytes, KindEnum, KindCIText:
@@ -59,7 +60,7 @@ func (d *Datum) escaped() int64 {
 	return 0
 }
 
-// Record returns the fields of a row; nil for other kinds. They must not be changed.
+// Record returns the type and fields of a row value, or nil for other kinds. They must not be modified.
 func (d Datum) Record() (*RowType, []Datum) {
 	if d.kind != KindRecord {
 		return nil, nil
@@ -67,7 +68,8 @@ func (d Datum) Record() (*RowType, []Datum) {
 	return d.x.row, d.x.arr.Elems
 }
 
-// appendRecordText writes (a,b,...): nothing for a NULL, quotes where they are needed.
+// appendRecordText appends a row as (a,b,...). A NULL field is left empty, and other fields are quoted if
+// necessary.
 func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 	t, fields := d.Record()
 	pace := pace{meter: m, told: len(dst)}
@@ -91,15 +93,15 @@ func appendRecordText(dst []byte, d Datum, f *Format, m Meter) []byte {
 	return append(dst, ')')
 }
 
-// QuotesField reports whether a part of a field's text has it written with quotes.
+// FieldNeedsQuotes reports whether a row field that contains text must be quoted.
 func QuotesField(text string) bool { return strings.ContainsAny(text, "\"\\(), \t\n\r\v\f") }
 
-// EscapeField is a part of a field's text as it stands between quotes.
+// EscapeField escapes text for use inside a quoted row field.
 func EscapeField(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, `\`, `\\`), `"`, `""`)
 }
 
-// appendRecordBinary: the number of fields, and the type, length and value of each.
+// appendRecordBinary appends the number of fields, and then the type, length and value of each.
 func appendRecordBinary(dst []byte, d Datum, m Meter) []byte {
 	pace := pace{meter: m, told: len(dst)}
 	t, fields := d.Record()
@@ -127,7 +129,7 @@ func compareRecord(a, b []Datum, m Meter) int {
 	return cmpOrdered(len(a), len(b))
 }
 
-// appendRecordPayload: the type, then the fields.
+// appendRecordPayload appends the stored encoding of a row value: its type, then its fields.
 func appendRecordPayload(dst []byte, d Datum) []byte {
 	t, fields := d.Record()
 	dst = appendRowType(dst, t)
@@ -137,7 +139,7 @@ func appendRecordPayload(dst []byte, d Datum) []byte {
 	return dst
 }
 
-// appendRowType: the number of fields, the name and type of each.
+// appendRowType appends the number of fields, and then the name and type of each.
 func appendRowType(dst []byte, t *RowType) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(t.Names)))
 	for i, name := range t.Names {
@@ -147,7 +149,7 @@ func appendRowType(dst []byte, t *RowType) []byte {
 	return dst
 }
 
-// decodeRowType decodes what is before the fields of a row.
+// decodeRowType is the inverse of appendRowType. It also returns the remaining bytes.
 func decodeRowType(b []byte) (*RowType, []byte, error) {
 	count, b, err := decodeCount(b)
 	if err != nil {
@@ -157,16 +159,16 @@ func decodeRowType(b []byte) (*RowType, []byte, error) {
 	for i := range count {
 		size, n := binary.Uvarint(b)
 		if n <= 0 || size > uint64(len(b)-n) {
-			return nil, nil, malformed("name of a field")
+			return nil, nil, malformed("invalid field name")
 		}
 		t.Names[i], b = string(b[n:n+int(size)]), b[n+int(size):]
 		oid, n := binary.Uvarint(b)
 		if n <= 0 || oid > 1<<32-1 || infoOf(uint32(oid)) == nil {
-			return nil, nil, malformed("type of a field")
+			return nil, nil, malformed("invalid field type")
 		}
 		mod, m := binary.Varint(b[n:])
 		if m <= 0 || mod != int64(int32(mod)) {
-			return nil, nil, malformed("type of a field")
+			return nil, nil, malformed("invalid field type")
 		}
 		t.Types[i], b = Type{uint32(oid), int32(mod)}, b[n+m:]
 	}
@@ -175,7 +177,7 @@ func decodeRowType(b []byte) (*RowType, []byte, error) {
 
 func decodeRecord(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	if how/inRecord >= maxRecordDepth {
-		return Datum{}, malformed("rows are nested too deep")
+		return Datum{}, malformed("rows are nested too deeply")
 	}
 	t, b, err := decodeRowType(b)
 	if err != nil {
@@ -187,11 +189,11 @@ func decodeRecord(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	}
 	for i := range fields {
 		if k := fields[i].kind; k != KindNull && k != t.Types[i].Kind() {
-			return Datum{}, malformed("field of another type")
+			return Datum{}, malformed("field does not match its type")
 		}
 	}
 	if len(b) > 0 {
-		return Datum{}, malformed("bytes are left over")
+		return Datum{}, malformed("trailing bytes")
 	}
 	return NewRecord(t, fields)
 }

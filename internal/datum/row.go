@@ -12,15 +12,15 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// ErrMalformed is in the chain of every error of the decoders of stored values:
-// the bytes are not what the encoder of this version, or an older one, writes.
+// ErrMalformed is wrapped by the errors of the decoders for stored values. It means that the bytes were not written
+// by the encoder of this or an older version.
 var ErrMalformed = errors.New("malformed value encoding")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 
-// The first byte of a value: its kind and, where one of the two upper bits is
-// set, also a small number or a short text's length. On disk and on the wire:
-// append only.
+// The tag is the first byte of an encoded value, and identifies its kind. If one of the two high bits is set, the
+// tag also holds a small integer or the length of a short text. Tags are stored on disk and sent between nodes, so
+// only append new ones.
 const (
 	tagNull byte = iota
 	tagFalse
@@ -39,9 +39,9 @@ const (
 	tagJSON        // length, bytes
 	tagJSONB       // length, bytes
 	tagArray       // length, payload
-	tagInt4        // 4 bytes, little endian: an integer beyond three bytes of varint
-	tagEnum        // length, then the place (varint) and the label
-	tagChar        // length, then the number of blanks at the end (varint) and the text before them
+	tagInt4        // 4 bytes, little endian; used if a varint would need more than 3 bytes
+	tagEnum        // length, sort order (varint), label
+	tagChar        // length, number of trailing spaces (varint), text without them
 	tagCIText      // length, bytes
 	tagRecord      // length, payload
 
@@ -49,10 +49,9 @@ const (
 	tagSmallInt  byte = 0x80 // + value, 0 to 127
 )
 
-// AppendDatum appends the self-describing encoding of a value. It is on disk and
-// on the wire, and does not change. Values that differ in any way, also in what
-// Compare does not see, have different encodings; the same value always has the
-// same.
+// AppendDatum appends the self-describing encoding of a value. The encoding is stored on disk and sent between
+// nodes, so it must not change. It is deterministic and lossless: values that differ in any way have different
+// encodings, even if Compare finds them equal.
 func AppendDatum(dst []byte, d Datum) []byte { return appendDatum(dst, &d) }
 
 func appendDatum(dst []byte, d *Datum) []byte {
@@ -105,7 +104,7 @@ func appendDatum(dst []byte, d *Datum) []byte {
 	return append(dst, tagNull)
 }
 
-// sizedTag is the tag of a value that is no number, and is written behind its length.
+// sizedTag returns the tag of a length-prefixed value other than a numeric.
 func (d *Datum) sizedTag() byte {
 	if d.kind == KindText && d.n > 0 {
 		return tagChar
@@ -116,7 +115,7 @@ func (d *Datum) sizedTag() byte {
 var sizedTags = [...]byte{KindText: tagText, KindBytes: tagBytes, KindCIText: tagCIText, KindJSON: tagJSON, KindJSONB: tagJSONB,
 	KindEnum: tagEnum, KindArray: tagArray, KindRecord: tagRecord}
 
-// isSized reports whether the length of its value follows a tag.
+// isSized reports whether tag is followed by a length prefix.
 func isSized(tag byte) bool {
 	const sized = 1<<tagNumeric | 1<<tagText | 1<<tagBytes | 1<<tagJSON | 1<<tagJSONB | 1<<tagArray | 1<<tagEnum | 1<<tagChar | 1<<tagCIText | 1<<tagRecord
 	return uint32(sized)>>tag&1 == 1
@@ -137,7 +136,7 @@ func appendTagged(dst []byte, tag byte, s string) []byte {
 	return append(dst, s...)
 }
 
-// appendSized appends what f appends behind its length.
+// appendSized appends the output of f with a length prefix.
 func appendSized(dst []byte, f func([]byte) []byte) []byte {
 	start := len(dst)
 	dst = f(dst)
@@ -149,8 +148,8 @@ func appendSized(dst []byte, f func([]byte) []byte) []byte {
 	return dst
 }
 
-// The forms of a numeric, its payload's first byte; then, of a finite one, the
-// display scale (uvarint) and the coefficient (big endian).
+// The first byte of a numeric's payload. For a finite numeric it is followed by the display scale (uvarint) and the
+// coefficient (big endian).
 const (
 	formPositive byte = iota
 	formNegative
@@ -192,7 +191,8 @@ func appendNumericPayload(dst []byte, d *apd.Decimal) []byte {
 	return dst
 }
 
-// appendArrayHead: OID of the elements, number of dimensions, each one's length and lower bound.
+// appendArrayHead appends the element type's OID, the number of dimensions, and the length and lower bound of each
+// dimension.
 func appendArrayHead(dst []byte, a *Array) []byte {
 	dst = binary.AppendUvarint(dst, uint64(a.Elem.OID))
 	dst = binary.AppendUvarint(dst, uint64(len(a.Dims)))
@@ -203,11 +203,11 @@ func appendArrayHead(dst []byte, a *Array) []byte {
 	return dst
 }
 
-// appendArrayPayload: the head, then the elements.
+// appendArrayPayload appends the array's header, then its elements.
 func appendArrayPayload(dst []byte, a *Array) []byte {
 	dst = appendArrayHead(dst, a)
 	for i := range a.Elems {
-		if cap(dst)-len(dst) < 16 { // append would copy a long array five times
+		if cap(dst)-len(dst) < 16 { // grow in one step; append would copy a long array five times
 			dst = slices.Grow(dst, (len(a.Elems)-i)*min(4+len(a.Elems[i].s), 16))
 		}
 		if e := &a.Elems[i]; e.kind == KindInt {
@@ -228,8 +228,8 @@ func AppendTuple(dst []byte, values []Datum) []byte {
 	return dst
 }
 
-// TupleBytes is about what AppendTuple needs for the long parts of values, for who has to know before: values of a row may
-// share their memory, and their encodings do not.
+// TupleBytes estimates the size of the variable-length data that AppendTuple writes, so that callers can reserve
+// memory first. This can exceed the memory of the values, which may share storage.
 func TupleBytes(values []Datum) (n int64) {
 	for i := range values {
 		if v := &values[i]; v.x == nil {
@@ -251,7 +251,8 @@ func (d *Datum) extraEncoded() int64 {
 	return int64(d.x.dec.Coeff.BitLen()/8+len(d.x.arr.Elems)) + TupleBytes(d.x.arr.Elems)
 }
 
-// AppendColumns is AppendTupleLong of some columns of a row; they may be as DecodeRowPart has them.
+// AppendColumns is like AppendTupleCancelable for the given columns of row. The columns may be undecoded values
+// from DecodeRowForUpdate.
 func AppendColumns(stop turns.Stopper, dst []byte, row []Datum, columns []int) (_ []byte, err error) {
 	dst = binary.AppendUvarint(dst, uint64(len(columns)))
 	for _, c := range columns {
@@ -269,15 +270,13 @@ func AppendColumns(stop turns.Stopper, dst []byte, row []Datum, columns []int) (
 	return dst, nil
 }
 
-// rowFormat is the first byte of a stored row. A row of another format begins
-// with another byte.
+// rowFormat is the format version, stored as the first byte of every row.
 const rowFormat = 1
 
-// AppendRow appends the encoding of a stored row: the values of columns 0 to
-// len(values)-1. Columns behind are absent: they did not exist when the row was
-// written.
+// AppendRow appends the encoding of a stored row with the columns 0 to len(values)-1. A decoder treats any later
+// column as added after the row was written.
 func AppendRow(dst []byte, values []Datum) []byte {
-	if dst == nil { // in one piece, as a rule
+	if dst == nil { // usually needs only one allocation
 		room := 4
 		for i := range values {
 			room += 8 + len(values[i].s)

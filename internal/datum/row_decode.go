@@ -13,25 +13,24 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// DecodeDatum is the inverse of AppendDatum; it returns what follows the value.
-// The value does not keep b.
+// DecodeDatum is the inverse of AppendDatum. It also returns the remaining bytes. The value does not retain b.
 func DecodeDatum(b []byte) (d Datum, rest []byte, err error) {
 	rest, err = decodeDatum(&d, b, copied)
 	return d, rest, err
 }
 
-// decoding says how a value is decoded.
+// decodeFlags controls how a value is decoded.
 type decoding uint8
 
 const (
-	inPlace  decoding = 1 << iota // texts point into the encoding
-	inArray                       // refuses an array, so that rubbish does not nest
-	inRecord                      // for each row that the value is within
+	inPlace  decoding = 1 << iota // strings point into the input instead of being copied
+	inArray                       // reject nested arrays, so that corrupt input cannot recurse
+	inRecord                      // added once per enclosing row value, to count the depth
 
 	copied decoding = 0
 )
 
-// text makes the string of a value.
+// text converts b to a string. It copies b unless inPlace is set.
 func (how decoding) text(b []byte) string {
 	if how&inPlace != 0 {
 		return unsafe.String(unsafe.SliceData(b), len(b))
@@ -39,8 +38,8 @@ func (how decoding) text(b []byte) string {
 	return string(b)
 }
 
-// decodeDatum decodes a value into the place where it is wanted: it is too wide for registers. After an error
-// nothing can be said of what is there.
+// decodeDatum decodes a value into *d, because a Datum is too large to return in registers. After an error, *d is
+// undefined.
 func decodeDatum(d *Datum, b []byte, how decoding) (rest []byte, err error) {
 	if len(b) == 0 {
 		return nil, malformed("too short")
@@ -100,7 +99,7 @@ func decodeDatum(d *Datum, b []byte, how decoding) (rest []byte, err error) {
 		*d, b, err = decodeInterval(b)
 		return b, err
 	case tagText, tagNumeric:
-		if len(b) == 0 || b[0] >= 0x80 || int(b[0]) >= len(b) { // their size is not one byte
+		if len(b) == 0 || b[0] >= 0x80 || int(b[0]) >= len(b) { // the length does not fit in one byte
 			break
 		}
 		payload, rest := b[1:1+b[0]], b[1+b[0]:]
@@ -140,7 +139,7 @@ func decodeInterval(b []byte) (Datum, []byte, error) {
 	return NewInterval(IntervalValue{int32(part[0]), int32(part[1]), part[2]}), b, nil
 }
 
-// decodeSized decodes a value whose length precedes it.
+// decodeSized decodes a length-prefixed value.
 func decodeSized(stop turns.Stopper, tag byte, b []byte, how decoding) (Datum, []byte, error) {
 	size, n := binary.Uvarint(b)
 	if n <= 0 || size > uint64(len(b)-n) {
@@ -208,11 +207,11 @@ func decodeNumeric(d *Datum, b []byte) error {
 		return nil
 	case formPositive, formNegative:
 	default:
-		return malformed("form of a numeric")
+		return malformed("invalid numeric form")
 	}
 	scale, n := binary.Uvarint(b[1:])
 	if n <= 0 || scale > MaxNumericScale {
-		return malformed("scale of a numeric")
+		return malformed("invalid numeric scale")
 	}
 	coeff := b[1+n:]
 	if v, ok := smallCoefficient(coeff); ok {
@@ -233,7 +232,7 @@ func decodeNumeric(d *Datum, b []byte) error {
 	return nil
 }
 
-// smallCoefficient reads a big endian number; false if it needs more than 63 bits.
+// smallCoefficient decodes a big-endian number. It returns false if the number needs more than 63 bits.
 func smallCoefficient(b []byte) (int64, bool) {
 	if len(b) > 8 || len(b) == 8 && b[0] > 127 {
 		return 0, false
@@ -245,16 +244,16 @@ func smallCoefficient(b []byte) (int64, bool) {
 	return v, true
 }
 
-// decodeArrayHead decodes what is before the elements of an array, and counts these.
+// decodeArrayHead decodes an array's header, and returns the number of elements that follow.
 func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	oid, n := binary.Uvarint(b)
 	if n <= 0 || oid > 1<<32-1 || infoOf(uint32(oid)) == nil {
-		return a, 0, nil, malformed("type of an array's elements")
+		return a, 0, nil, malformed("invalid array element type")
 	}
 	b = b[n:]
 	ndim, n := binary.Uvarint(b)
 	if n <= 0 || ndim > MaxDims {
-		return a, 0, nil, malformed("dimensions of an array")
+		return a, 0, nil, malformed("invalid number of array dimensions")
 	}
 	b = b[n:]
 	a.Elem = Type{uint32(oid), -1}
@@ -265,23 +264,24 @@ func decodeArrayHead(b []byte) (a Array, elements int, rest []byte, err error) {
 	for i := range a.Dims {
 		length, n := binary.Uvarint(b)
 		if n <= 0 || length > uint64(len(b)) {
-			return a, 0, nil, malformed("length of an array")
+			return a, 0, nil, malformed("invalid array length")
 		}
 		lower, m := binary.Varint(b[n:])
 		if m <= 0 || lower != int64(int32(lower)) {
-			return a, 0, nil, malformed("lower bound of an array")
+			return a, 0, nil, malformed("invalid array lower bound")
 		}
 		a.Dims[i] = Dim{int32(length), int32(lower)}
 		b = b[n+m:]
 		total *= length
 		if total > uint64(len(b)) {
-			return a, 0, nil, malformed("length of an array")
+			return a, 0, nil, malformed("invalid array length")
 		}
 	}
 	return a, int(total), b, nil
 }
 
-// decodeArray decodes an array's payload. Where it can be stopped it also finds the size of a long one.
+// decodeArray decodes an array's payload. If stop is not nil, it also computes the summary of a long array while
+// that can be canceled.
 func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	head, total, b, err := decodeArrayHead(b)
 	if err != nil {
@@ -296,7 +296,7 @@ func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 		return Datum{}, err
 	}
 	if len(b) > 0 {
-		return Datum{}, malformed("bytes are left over")
+		return Datum{}, malformed("trailing bytes")
 	}
 	d := Datum{kind: KindArray, x: x}
 	if stop != nil {
@@ -305,7 +305,7 @@ func decodeArray(stop turns.Stopper, b []byte, how decoding) (Datum, error) {
 	return d, err
 }
 
-// skipDatum returns what follows a value.
+// skipDatum skips one encoded value and returns the remaining bytes.
 func skipDatum(b []byte) ([]byte, error) {
 	if len(b) == 0 {
 		return nil, malformed("too short")
@@ -358,16 +358,16 @@ func skipVarints(b []byte, count int) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeTuple is the inverse of AppendTuple for all of b: it appends the values
-// to into and returns it. The values do not keep b.
+// DecodeTuple is the inverse of AppendTuple. b must hold exactly one tuple. The values are appended to into, and do
+// not retain b.
 func DecodeTuple(b []byte, into []Datum) ([]Datum, error) { return decodeTuple(nil, b, into, copied) }
 
-// DecodeTupleLong is DecodeTuple that fails soon after stop, which may be nil, does.
+// DecodeTupleCancelable is like DecodeTuple, but fails soon after stop reports an error. stop may be nil.
 func DecodeTupleLong(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(stop, b, into, copied)
 }
 
-// MarshalJSON returns the stored encoding of a tuple of the one value, as a base64 string.
+// MarshalJSON encodes the value as a one-element tuple in a base64 string.
 func (d Datum) MarshalJSON() ([]byte, error) { return json.Marshal(AppendTuple(nil, []Datum{d})) }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
@@ -378,13 +378,14 @@ func (d *Datum) UnmarshalJSON(text []byte) error {
 	}
 	values, err := DecodeTuple(b, nil)
 	if err != nil || len(values) != 1 {
-		return malformed("not one value")
+		return malformed("expected exactly one value")
 	}
 	*d = values[0]
 	return nil
 }
 
-// DecodeTupleInPlace is DecodeTupleLong for a b that does not change any more: texts and their like point into it.
+// DecodeTupleInPlace is like DecodeTupleCancelable, but the strings in the result point into b. The caller must not
+// modify b afterwards.
 func DecodeTupleInPlace(stop turns.Stopper, b []byte, into []Datum) ([]Datum, error) {
 	return decodeTuple(stop, b, into, inPlace)
 }
@@ -400,7 +401,7 @@ func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decoding) ([]Da
 		return into, err
 	}
 	if len(b) > 0 {
-		return into, malformed("bytes are left over")
+		return into, malformed("trailing bytes")
 	}
 	return into, nil
 }
@@ -408,15 +409,16 @@ func decodeTuple(stop turns.Stopper, b []byte, into []Datum, how decoding) ([]Da
 func decodeCount(b []byte) (int, []byte, error) {
 	count, n := binary.Uvarint(b)
 	if n <= 0 || count > uint64(len(b)-n) {
-		return 0, nil, malformed("number of values")
+		return 0, nil, malformed("invalid value count")
 	}
 	return int(count), b[n:], nil
 }
 
-// fewElements take less than a megabyte.
+// smallTupleBytes is the encoded size below which a tuple's array elements take less than a megabyte once decoded.
 const fewElements = 16 << 10
 
-// TupleElements counts the elements of the arrays in a tuple, as far as it is well formed; 0 where they can be but few.
+// TupleElements counts the array elements in an encoded tuple, up to the first malformed value. It returns 0 for a
+// tuple that is too small to hold many.
 func TupleElements(tuple []byte) int {
 	if len(tuple) < fewElements {
 		return 0
@@ -425,10 +427,11 @@ func TupleElements(tuple []byte) int {
 	return encodedElements(b, 0)
 }
 
-// RowElements is TupleElements of a stored row, which may be nil.
+// RowElements is like TupleElements for a stored row, which may be nil.
 func RowElements(row []byte) int { return TupleElements(row[min(len(row), 1):]) }
 
-// encodedElements is TupleElements of encoded values, which lie within so many rows.
+// encodedElements counts the array elements in a sequence of encoded values. depth is the number of enclosing row
+// values.
 func encodedElements(values []byte, depth int) (elements int) {
 	for len(values) > 0 && depth < int(maxRecordDepth) {
 		rest, err := skipDatum(values)

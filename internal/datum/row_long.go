@@ -8,15 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// The functions of this file encode and decode values that may be long. They ask stop, which may be nil, after each
-// meterBytes, and fail with its error.
+// The functions in this file encode and decode values that may be long. They check stop, which may be nil, after
+// every meterChunkBytes, and return its error.
 
-// AppendTupleLong is AppendTuple that can be stopped.
+// AppendTupleCancelable is like AppendTuple, but can be canceled through stop.
 func AppendTupleLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	return AppendValuesLong(stop, binary.AppendUvarint(dst, uint64(len(values))), values)
 }
 
-// AppendRowLong is AppendRow that can be stopped.
+// AppendRowCancelable is like AppendRow, but can be canceled through stop.
 func AppendRowLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	if stop == nil || TupleBytes(values) < meterBytes {
 		return AppendRow(dst, values), nil
@@ -24,7 +24,7 @@ func AppendRowLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, erro
 	return AppendTupleLong(stop, append(dst, rowFormat), values)
 }
 
-// AppendValuesLong is AppendDatum of each value, and can be stopped.
+// AppendValuesCancelable appends each value as AppendDatum does. It can be canceled through stop.
 func AppendValuesLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, error) {
 	end := len(dst) + meterBytes
 	for i := range values {
@@ -39,11 +39,12 @@ func AppendValuesLong(stop turns.Stopper, dst []byte, values []Datum) ([]byte, e
 	return dst, nil
 }
 
-// longEncoder appends to b. After an error it does nothing.
+// cancelableEncoder appends encoded values to b and periodically checks for cancellation. After an error it does
+// nothing.
 type longEncoder struct {
 	stop  turns.Stopper
 	b     []byte
-	asked int // the length of b at which stop was asked last
+	asked int // length of b when stop was last checked
 	err   error
 }
 
@@ -54,7 +55,7 @@ func (e *longEncoder) grow(n int) {
 }
 
 func (e *longEncoder) values(list []Datum) {
-	const fixed = 32 // bytes that a value takes at most beside its text
+	const fixed = 32 // maximum encoded size of a value, excluding its string
 	for i := 0; i < len(list) && e.err == nil; i++ {
 		v := &list[i]
 		if len(e.b)-e.asked > meterBytes {
@@ -76,7 +77,7 @@ func (e *longEncoder) values(list []Datum) {
 	}
 }
 
-// long appends a value whose length precedes it.
+// long appends a length-prefixed value that may be long.
 func (e *longEncoder) long(v *Datum) {
 	if v.kind == kindEncoded {
 		e.b, e.err = turns.Append(e.stop, e.b, bytesOf(v.s))
@@ -100,7 +101,7 @@ func (e *longEncoder) long(v *Datum) {
 	e.insertLength(start)
 }
 
-// insertLength puts the length of what follows start before that.
+// insertLength inserts the length of e.b[start:] at offset start.
 func (e *longEncoder) insertLength(start int) {
 	var head [binary.MaxVarintLen64]byte
 	end := len(e.b)
@@ -119,17 +120,17 @@ func (e *longEncoder) insertLength(start int) {
 	copy(e.b[start:], head[:n])
 }
 
-// bytesOf is a string's memory, which is only to be read.
+// bytesOf returns the bytes of s without copying. They must not be modified.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
 
-// DecodeDatumLong is DecodeDatum that can be stopped.
+// DecodeDatumCancelable is like DecodeDatum, but can be canceled through stop.
 func DecodeDatumLong(stop turns.Stopper, b []byte) (Datum, []byte, error) {
 	var one [1]Datum
 	rest, err := decodeValues(stop, one[:], b, copied)
 	return one[0], rest, err
 }
 
-// decodeValues decodes as many values as into has.
+// decodeValues decodes len(into) values.
 func decodeValues(stop turns.Stopper, into []Datum, b []byte, how decoding) (rest []byte, err error) {
 	if stop == nil || len(b) < fewElements {
 		for i := range into {

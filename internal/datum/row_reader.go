@@ -2,16 +2,15 @@ package datum
 
 import "unsafe"
 
-// DecodeRow decodes the columns of a stored row that are needed (nil: all) into
-// into, whose length is that of the table's columns. Columns that are absent
-// from the row get missing's value (catalog.Column.Missing, decoded), NULL where
-// missing is shorter. Columns that are not needed keep what into held. The row
-// may have more columns than into. The values do not keep b.
+// DecodeRow decodes the needed columns of a stored row into the slice into, which has one element per table column.
+// If needed is nil, it decodes all columns. Other elements of into are left unchanged. A column that was added
+// after the row was written gets its value from missing (the decoded catalog.Column.Missing), or NULL if missing is
+// too short. The row may have more columns than into. The values do not retain b.
 func DecodeRow(b []byte, into []Datum, needed Columns, missing []Datum) error {
 	return DecodeRowBy(nil, b, into, needed, missing)
 }
 
-// DecodeRowBy is DecodeRow with an ArrayDecoder, which may be nil.
+// DecodeRowWith is like DecodeRow, but decodes the arrays of large rows through arrays, which may be nil.
 func DecodeRowBy(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
 	last := len(into)
 	if needed != nil {
@@ -25,11 +24,11 @@ func DecodeRowBy(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, mi
 	return err
 }
 
-// DecodeRowPart is DecodeRowBy for who is to write the row again, changed or not: columns that are not
-// needed are not NULL where the row's are not, and AppendRow writes them as they were. Nothing else may be
-// done with them. They share memory with b.
+// DecodeRowForUpdate is like DecodeRowWith, for a caller that will encode the row again. Columns that are not
+// needed are returned in undecoded form and share memory with b. They may only be tested for NULL or passed to
+// AppendRow, which writes them unchanged.
 func DecodeRowPart(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, missing []Datum) error {
-	r := RowReader{Arrays: arrays, how: copied} // all columns are passed on
+	r := RowReader{Arrays: arrays, how: copied} // a nil passThrough covers all columns
 	err := r.start(b)
 	if err == nil {
 		err = r.Read(into, len(into), needed, missing)
@@ -37,35 +36,38 @@ func DecodeRowPart(arrays ArrayDecoder, b []byte, into []Datum, needed Columns, 
 	return err
 }
 
-// ArrayDecoder decodes the arrays of large rows. An element may have one byte there, and takes SlotBytes in memory.
+// ArrayDecoder decodes the arrays of large rows, so that the caller can account for their memory. An element may
+// take one byte when encoded, but takes SlotBytes once decoded.
 type ArrayDecoder interface {
-	// DecodeArray is DecodeDatum of an array, with which so many elements of its row are decoded.
+	// DecodeArray decodes one array as DecodeDatum does. elements is the number of array elements in the row so
+	// far, including this array.
 	DecodeArray(encoded []byte, elements int) (Datum, error)
 }
 
-// RowReader decodes a stored row from its first column on, in as many steps as one likes. The values are to be
-// used only while the row stays as it is: texts and their like point into it. Who keeps one longer keeps a Clone.
+// RowReader decodes a stored row incrementally, from its first column on. Decoded strings point into the row, so
+// the values are valid only while its bytes are unchanged. Use Datum.Clone to keep a value longer.
 type RowReader struct {
 	Arrays ArrayDecoder // may be nil
 
-	large    bool // the row's arrays are for Arrays
-	elements int  // of those that were
+	large    bool // the row is large enough that its arrays are decoded by Arrays
+	elements int  // number of elements that Arrays has decoded in this row
 
 	rest   []byte
 	how    decoding
-	passed Columns // of those that are not needed; see Start
-	count  int     // of the columns in the row
-	at     int     // the next column
+	passed Columns // unneeded columns to return undecoded; see Start
+	count  int     // number of columns in the row
+	at     int     // index of the next column
 }
 
-// Start begins with a row. Of the columns that are not needed, those in passed (nil: all) become values that can be
-// written again, as DecodeRowPart has them; the others keep what was there.
+// Start begins reading the row b. Unneeded columns that are in passed are returned in undecoded form, as by
+// DecodeRowForUpdate. A nil passed covers all columns. Read leaves the other unneeded columns unchanged.
 func (r *RowReader) Start(b []byte, passed Columns) error {
 	r.how, r.passed = inPlace, passed
 	return r.start(b)
 }
 
-// TupleOf returns a stored row as AppendTuple writes it, if it has so many columns; nil otherwise.
+// TupleOf returns a stored row in the encoding of AppendTuple. It returns nil unless the row has exactly the given
+// number of columns.
 func TupleOf(row []byte, columns int) []byte {
 	if count, _, err := rowCount(row); err != nil || count != columns {
 		return nil
@@ -79,7 +81,7 @@ func (r *RowReader) start(b []byte) (err error) {
 	return err
 }
 
-// Read decodes the columns up to end, which is not among them, as DecodeRow does.
+// Read decodes the columns up to but not including end, as DecodeRow does.
 func (r *RowReader) Read(into []Datum, end int, needed Columns, missing []Datum) (err error) {
 	b := r.rest
 	for last := min(end, r.count); r.at < last; r.at++ {
@@ -126,7 +128,7 @@ func (r *RowReader) readArray(d *Datum, b []byte) (rest []byte, err error) {
 	return rest, err
 }
 
-// encoded makes a value of its encoding, without a copy.
+// encoded wraps an encoded value in a Datum without decoding or copying it.
 func encoded(b []byte) Datum {
 	if b[0] == tagNull {
 		return Datum{}
@@ -134,11 +136,10 @@ func encoded(b []byte) Datum {
 	return Datum{kind: kindEncoded, s: unsafe.String(&b[0], len(b))}
 }
 
-// rowCount returns the number of columns that are in the row, and what follows it. Those with an
-// index at or above it are absent.
+// rowCount returns the number of columns stored in a row, and the bytes that follow the count.
 func rowCount(b []byte) (int, []byte, error) {
 	if len(b) == 0 || b[0] != rowFormat {
-		return 0, nil, malformed("format of a row")
+		return 0, nil, malformed("unknown row format")
 	}
 	return decodeCount(b[1:])
 }

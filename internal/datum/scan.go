@@ -8,11 +8,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// errSyntax says that a text is not what was looked for; it is turned into an
-// error with the whole text and never leaves the package.
+// errSyntax means that input is not valid for its type. It is converted to an error that quotes the input before it
+// leaves the package.
 var errSyntax = errors.New("syntax")
 
-// badSyntax is 22P02 for a text that is not a value of the type.
+// badSyntax returns the 22P02 error for input that is not valid for the type.
 func badSyntax(typ, s string) error {
 	return pgerror.New(pgerror.InvalidTextRepresentation, "invalid input syntax for type %s: \"%s\"", typ, s)
 }
@@ -37,7 +37,7 @@ func trimSpace(s string) string {
 	return s
 }
 
-// equalFold compares with a text in lower case, letters of ASCII in any case.
+// equalFold reports whether s equals lower, ignoring the case of ASCII letters in s. lower must be lowercase.
 func equalFold(s, lower string) bool {
 	if len(s) != len(lower) {
 		return false
@@ -54,10 +54,10 @@ func equalFold(s, lower string) bool {
 	return true
 }
 
-// CheckText fails with 22021 if the text is not valid UTF-8 or holds a NUL.
+// CheckText returns a 22021 error if s is not valid UTF-8 or contains a NUL byte.
 func CheckText(s string) error { return CheckTextLong(s, nil) }
 
-// CheckTextLong is CheckText for what may be long. It fails also where the meter, which may be nil, refuses.
+// CheckTextMetered is like CheckText, but charges m, which may be nil, for a long string. It fails if m does.
 func CheckTextLong(s string, m Meter) error {
 	for {
 		piece := firstPiece(s)
@@ -73,7 +73,7 @@ func CheckTextLong(s string, m Meter) error {
 	}
 }
 
-// firstPiece is the beginning of a text, of meterBytes at most, up to the border of a character.
+// firstChunk returns a prefix of s that has at most meterChunkBytes and ends on a character boundary.
 func firstPiece(s string) string {
 	if len(s) <= meterBytes {
 		return s
@@ -83,11 +83,11 @@ func firstPiece(s string) string {
 			return s[:n]
 		}
 	}
-	return s[:meterBytes] // what follows belongs to no character
+	return s[:meterBytes] // no boundary nearby, so s is invalid UTF-8
 }
 
-// badEncoding names the first wrong byte sequence as PostgreSQL does: as many
-// bytes as its first byte asks for.
+// badEncoding returns the error for the first invalid byte sequence in s. As in PostgreSQL, it shows as many bytes
+// as the sequence's first byte announces.
 func badEncoding(s string) error {
 	for i := 0; i < len(s); {
 		r, n := utf8.DecodeRuneInString(s[i:])

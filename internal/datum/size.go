@@ -2,12 +2,12 @@ package datum
 
 import "unsafe"
 
-// SlotBytes is what any value takes in memory, NULL too. Long ones take more beside it.
+// SlotBytes is the size of a Datum itself, even a NULL one. Variable-length values use additional heap memory.
 const SlotBytes = int64(unsafe.Sizeof(Datum{}))
 
 const extraBytes = int64(unsafe.Sizeof(extra{}))
 
-// MemoryBytes is about what a value takes in memory.
+// MemoryBytes estimates the memory that the value uses.
 func (d *Datum) MemoryBytes() int64 {
 	if d.x == nil {
 		return SlotBytes + int64(len(d.s))
@@ -25,7 +25,7 @@ func (d *Datum) MemoryBytes() int64 {
 	return n
 }
 
-// bytes is what a long number takes, or an array without its elements.
+// bytes returns the memory of x, including a numeric's digits but excluding an array's elements.
 func (x *extra) bytes() int64 {
 	if x == nil {
 		return 0
@@ -33,16 +33,17 @@ func (x *extra) bytes() int64 {
 	return extraBytes + int64(x.dec.Coeff.BitLen()/8)
 }
 
-// summary is what is asked of all elements of a long array again and again: of a parameter, for each row.
+// arraySummary caches totals over the elements of a long array. Without it, they would be recomputed many times,
+// for example once per row for a parameter.
 type summary struct {
-	memory, least, tuple int64  // the sums of MemoryBytes, LeastBytes and TupleBytes
-	kinds                uint64 // a bit for each Kind
+	memory, least, tuple int64  // sums of MemoryBytes, MinOutputBytes and TupleBytes
+	kinds                uint64 // one bit for each Kind that occurs
 }
 
-// longArray is the length from which on an array keeps its summary.
+// minSummarizedLen is the minimum length of an array that caches an arraySummary.
 const longArray = 1024
 
-// summary is nil where the array is short.
+// summary returns the array's summary, computing it if necessary. It returns nil for a short array.
 func (x *extra) summary() *summary {
 	if len(x.arr.Elems) < longArray {
 		return nil
@@ -51,7 +52,8 @@ func (x *extra) summary() *summary {
 	return s
 }
 
-// Measure finds the size of a long array under a meter, which may be nil. Who asks for it later need not go through the elements.
+// CacheSize computes and caches the size of a long array, charging m, which may be nil. Later size queries then
+// need not scan the elements.
 func (d Datum) Measure(m Meter) (err error) {
 	if d.kind == KindArray && len(d.x.arr.Elems) >= longArray {
 		_, err = d.x.summarize(m)
@@ -71,7 +73,7 @@ func (x *extra) summarize(m Meter) (*summary, error) {
 		}
 		e := &x.arr.Elems[i]
 		s.kinds |= 1 << e.kind
-		if e.x == nil && e.kind < KindText { // most long arrays are of numbers
+		if e.x == nil && e.kind < KindText { // fast path: most long arrays hold numbers
 			s.memory, s.least = s.memory+SlotBytes, s.least+1
 			continue
 		}
@@ -81,7 +83,7 @@ func (x *extra) summarize(m Meter) (*summary, error) {
 	return &s, nil
 }
 
-// ElemsAre reports whether all elements of an array that are not NULL are of a kind.
+// ElemsAre reports whether all non-NULL elements of an array have the given kind.
 func (d Datum) ElemsAre(kind Kind) bool {
 	if s := d.x.summary(); s != nil {
 		return s.kinds&^(1<<kind|1<<KindNull) == 0
@@ -94,7 +96,7 @@ func (d Datum) ElemsAre(kind Kind) bool {
 	return true
 }
 
-// Elements counts the elements of the arrays, and the fields of the rows, among values.
+// Elements returns the total number of array elements and row fields in values.
 func Elements(values []Datum) (n int) {
 	for i := range values {
 		if x := values[i].x; x != nil {

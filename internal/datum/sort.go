@@ -1,7 +1,7 @@
 package datum
 
-// Sort sorts a list stably. Who compares long values spends for it; where the meter, which
-// may be nil, refuses, the list is left in any order. It takes the room of a second list.
+// Sort sorts list stably, using a temporary slice of the same size. It charges m, which may be nil, a fixed cost
+// per comparison. compare itself must charge for long values. If m fails, the order of list is unspecified.
 func Sort[T any](m Meter, list []T, compare func(a, b T) int) error {
 	if len(list) < 2 {
 		return nil
@@ -57,7 +57,7 @@ func mergeSort[T any](m Meter, list, room []T, compare func(a, b T) int) error {
 	return spend(m, len(list)%1024)
 }
 
-// spend tells the meter of comparisons.
+// spend charges m for a number of comparisons.
 func spend(m Meter, comparisons int) error {
 	if m == nil {
 		return nil

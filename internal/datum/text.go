@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// TextOf is AppendText as a string. A text that is written as it is is not copied.
+// TextOf returns the output of AppendText as a string. It avoids a copy if the stored string is already the output.
 func TextOf(d Datum, t Type, f *Format) string {
 	switch {
 	case d.kind == KindInt && !t.IsOIDAlias():
@@ -27,14 +27,14 @@ func TextOf(d Datum, t Type, f *Format) string {
 	return string(AppendText(nil, d, t, f))
 }
 
-// AppendText appends the text that PostgreSQL writes for a value of the type.
-// For NULL it appends nothing: the caller tells NULL from an empty text. f may
-// be nil.
+// AppendText appends PostgreSQL's text output for d, a value of type t. For NULL it appends nothing, so the caller
+// must distinguish NULL from an empty string. f may be nil.
 func AppendText(dst []byte, d Datum, t Type, f *Format) []byte {
 	return AppendTextLong(dst, &d, t, f, nil)
 }
 
-// AppendTextLong is AppendText for values that may be long; see Spent.
+// AppendTextMetered is like AppendText, but charges m for long values. If m fails, the output is incomplete. Use
+// ChargeBytes to check for that.
 func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 	switch d.kind {
 	case KindBool:
@@ -99,7 +99,7 @@ func AppendTextLong(dst []byte, d *Datum, t Type, f *Format, m Meter) []byte {
 	return dst
 }
 
-// appendChars appends a text, and the blanks at the end of a character(n) or bpchar.
+// appendChars appends a string, including the trailing spaces of a character(n) or bpchar.
 func appendChars(dst []byte, d *Datum, t Type, m Meter) []byte {
 	dst = appendLong(dst, d.s, m)
 	if t.OID != Char.OID {
@@ -113,14 +113,13 @@ func appendChars(dst []byte, d *Datum, t Type, m Meter) []byte {
 	return dst
 }
 
-// ParseText reads a value of the type from its text, as PostgreSQL's input
-// functions do, and applies the type's modifier as an assignment does. Errors
-// are *pgerror.Error with PostgreSQL's texts and codes (22P02, 22003, 22007,
-// 22008, 22021, 22001, ...). f may be nil.
+// ParseText parses a value of type t as PostgreSQL's input functions do, and applies the type modifier as an
+// assignment does. Errors are *pgerror.Error with PostgreSQL's messages and codes (22P02, 22003, 22007, 22008,
+// 22021, 22001, ...). f may be nil.
 func ParseText(s string, t Type, f *Format) (Datum, error) {
 	d, err := parseText(s, t, f)
 	if err != nil {
-		// A message must not quote what is no text.
+		// An error message must not quote invalid UTF-8.
 		if bad := CheckTextLong(s, f.meter()); bad != nil {
 			return Datum{}, bad
 		}
@@ -135,11 +134,11 @@ func ParseText(s string, t Type, f *Format) (Datum, error) {
 	return d, nil
 }
 
-// maxShortText bounds the text of a number, a time, a name in the catalog and their like, which is read in one step. The
-// longest numeric fits.
+// maxShortText limits the input length of types that are parsed without checking for cancellation, such as numbers,
+// times and catalog names. The longest numeric fits.
 const maxShortText = 160 << 10
 
-// mayBeLong reports whether values of the type have any length.
+// mayBeLong reports whether values of the type can be arbitrarily long.
 func (t Type) mayBeLong() bool {
 	switch t.Kind() {
 	case KindText, KindCIText, KindJSON, KindJSONB, KindArray, KindRecord, KindNull:
@@ -154,7 +153,7 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 			return Datum{}, numericOverflow()
 		}
 		return Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "input is too long for type %s", t.WithMod(-1)).
-			WithDetail("It may have %d bytes.", maxShortText)
+			WithDetail("The input must not be longer than %d bytes.", maxShortText)
 	}
 	switch t.OID {
 	case Bool.OID:
@@ -242,15 +241,14 @@ func parseText(s string, t Type, f *Format) (Datum, error) {
 	return Datum{}, pgerror.NotSupported("input of type %s", t)
 }
 
-// ApplyMod fits a value of the type to the type's modifier: it rounds a numeric
-// (22003), shortens a text, rounds times. Where explicit is false, a text that
-// is too long for other reasons than trailing spaces is refused (22001), as in
-// an assignment; where it is true, it is cut, as by a cast.
+// ApplyMod coerces d to the type modifier of t. It rounds numerics (22003 on overflow) and times, and shortens
+// strings. If explicit is true, a string that is too long is truncated, as in a cast. Otherwise it is rejected with
+// 22001, as in an assignment, unless the excess consists of spaces.
 func ApplyMod(d Datum, t Type, explicit bool) (Datum, error) {
 	return ApplyModLong(d, t, explicit, nil)
 }
 
-// ApplyModLong is ApplyMod for what may be a long array: it tells the Meter of f, which may be nil.
+// ApplyModMetered is like ApplyMod, but charges the meter of f for a long array. f may be nil.
 func ApplyModLong(d Datum, t Type, explicit bool, f *Format) (Datum, error) {
 	switch d.kind {
 	case KindText:
@@ -315,10 +313,11 @@ func fitText(d Datum, t Type, explicit bool) (Datum, error) {
 	return NewChar(d.s), nil
 }
 
-// byteOffset is where the character after the first n ones begins; missing is how many fewer the text has.
+// byteOffset returns the byte length of the first n characters of s. If s has fewer characters, missing is the
+// difference.
 func byteOffset(s string, n int) (offset, missing int) {
 	i := 0
-	for ; n >= 8 && i+8 <= len(s); i += 8 { // bytes that are not 10xxxxxx begin characters
+	for ; n >= 8 && i+8 <= len(s); i += 8 { // every byte other than 10xxxxxx starts a character
 		w := binary.LittleEndian.Uint64([]byte(s[i : i+8]))
 		n -= 8 - bits.OnesCount64(w&^(w<<1)&0x8080808080808080)
 	}
@@ -355,7 +354,7 @@ func fitArray(d Datum, t Type, explicit bool, m Meter) (Datum, error) {
 	return NewArrayDims(elem, a.Dims, elems), nil
 }
 
-// roundMicros rounds to p digits of a second, half away from zero.
+// roundMicros rounds microseconds to p fractional digits of a second, half away from zero.
 func roundMicros(n int64, p int) int64 {
 	if p >= 6 {
 		return n
@@ -374,7 +373,7 @@ func roundMicros(n int64, p int) int64 {
 	return n / unit * unit
 }
 
-// String is the value's text, for logs and tests.
+// String returns the value as text, for logs and tests.
 func (d Datum) String() string {
 	if d.kind == KindNull {
 		return "NULL"

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// appendBytea writes hex or, where the format asks for it, the escape format.
+// appendBytea appends a bytea in hex format, or in escape format if f selects that.
 func appendBytea(dst []byte, s string, f *Format, m Meter) []byte {
 	pace := pace{meter: m}
 	if f == nil || !f.ByteaEscape {
@@ -62,7 +62,7 @@ func parseBytea(s string, m Meter) (Datum, error) {
 	return NewByteString(string(out)), nil
 }
 
-// parseByteaHex reads pairs of digits; white space may stand between pairs.
+// parseByteaHex parses pairs of hex digits. Whitespace is allowed between pairs.
 func parseByteaHex(s string, m Meter) (Datum, error) {
 	out, pace := make([]byte, 0, len(s)/2), pace{meter: m}
 	digit := func(i int) (byte, error) {
@@ -97,7 +97,7 @@ func parseByteaHex(s string, m Meter) (Datum, error) {
 	return NewByteString(string(out)), nil
 }
 
-// hexValue is the value of a hexadecimal digit; 16 or more for other characters.
+// hexValue returns the value of a hexadecimal digit, or 16 for any other character.
 func hexValue(c byte) byte {
 	switch {
 	case c >= '0' && c <= '9':
@@ -118,7 +118,7 @@ func appendUUID(dst []byte, u [16]byte) []byte {
 	return dst
 }
 
-// parseUUID accepts braces around, and a hyphen behind each four digits.
+// parseUUID parses a uuid. It allows surrounding braces, and a hyphen after any block of four digits.
 func parseUUID(s string) (Datum, error) {
 	body := s
 	if strings.HasPrefix(body, "{") {

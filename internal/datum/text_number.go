@@ -10,7 +10,7 @@ import (
 
 func parseBool(s string) (Datum, error) {
 	b := trimSpace(s)
-	// PostgreSQL takes any beginning of these words; "o" alone is ambiguous.
+	// PostgreSQL accepts any prefix of these words, except for the ambiguous "o".
 	for _, w := range [...]struct {
 		word  string
 		least int
@@ -24,7 +24,7 @@ func parseBool(s string) (Datum, error) {
 	return Datum{}, errSyntax
 }
 
-// parseInt reads an integer of the given number of bits.
+// parseInt parses a signed integer with the given bit size.
 func parseInt(s string, bits int, typ string) (int64, error) {
 	i, negative := 0, false
 	for i < len(s) && isSpace(s[i]) {
@@ -61,7 +61,7 @@ func parseInt(s string, bits int, typ string) (int64, error) {
 	return int64(n), nil
 }
 
-// parseOID reads an oid; negative numbers count from 2^32, as strtoul has it.
+// parseOID parses an oid. Negative numbers wrap around modulo 2^32, as with strtoul.
 func parseOID(s string) (int64, error) {
 	n, err := parseInt(s, 64, "oid")
 	if err != nil {
@@ -73,7 +73,7 @@ func parseOID(s string) (int64, error) {
 	return int64(uint32(n)), nil
 }
 
-// appendFloat writes a float as PostgreSQL does since version 12.
+// appendFloat appends a float in the format of PostgreSQL 12 and later.
 func appendFloat(dst []byte, v float64, single bool, f *Format) []byte {
 	switch {
 	case math.IsNaN(v):
@@ -84,7 +84,7 @@ func appendFloat(dst []byte, v float64, single bool, f *Format) []byte {
 		return append(dst, "-Infinity"...)
 	}
 	bits, digits, abs := 64, 15, math.Abs(v)
-	// The shortest digits stand without exponent from 0.0001 to below 10^15 (10^6).
+	// Values from 0.0001 to below 10^15 (10^6 for real) are printed without an exponent.
 	plain := abs == 0 || abs >= 1e-4 && abs < 1e15
 	if single {
 		bits, digits = 32, 6
@@ -99,9 +99,9 @@ func appendFloat(dst []byte, v float64, single bool, f *Format) []byte {
 	return appendShortest(dst, v, bits)
 }
 
-// appendShortest writes the fewest digits between the points halfway to the
-// neighbouring floats. Unlike Go, PostgreSQL does not take these points
-// themselves: 1e23 is halfway, and so it writes 9.999999999999999e+22.
+// appendShortest appends the shortest decimal that lies strictly between the midpoints to the neighboring floats.
+// Unlike Go, PostgreSQL excludes the midpoints themselves. For example, 1e23 is a midpoint, so PostgreSQL prints
+// 9.999999999999999e+22.
 func appendShortest(dst []byte, v float64, bits int) []byte {
 	start := len(dst)
 	dst = strconv.AppendFloat(dst, v, 'e', -1, bits)
@@ -116,8 +116,8 @@ func appendShortest(dst []byte, v float64, bits int) []byte {
 	return dst
 }
 
-// isHalfway reports whether a number d.dddde+xx is halfway between v and one of
-// its neighbours. Only integers can be, and only where v's unit is above 1.
+// isHalfway reports whether text, of the form d.dddde+xx, is exactly halfway between v and a neighboring float.
+// That is only possible for integers, and only if the floats near v are more than 1 apart.
 func isHalfway(text []byte, v float64, bits int) bool {
 	digits, exponent, behind := uint64(0), 0, 0
 	for i, c := range text {
@@ -155,13 +155,13 @@ func isHalfway(text []byte, v float64, bits int) bool {
 	switch {
 	case digits == 2*m+1 || digits == 2*m-1:
 		return twos == e-1
-	case m == 1<<(mantissa-1): // the neighbour below is nearer
+	case m == 1<<(mantissa-1): // v is a power of two, so the lower neighbor is closer
 		return digits == 4*m-1 && twos == e-2
 	}
 	return false
 }
 
-// parseFloat reads what strtod reads, and PostgreSQL's special values.
+// parseFloat parses the input that strtod accepts, plus PostgreSQL's special values.
 func parseFloat(s string, single bool) (float64, error) {
 	name, bits := "double precision", 64
 	if single {

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// A tid says which row of its table a row is. Here that is the row's key, as AppendKey writes it. A key that is a
-// number is written as PostgreSQL writes the place of a row, (block,offset), and others in hex: (x0161620001).
+// A tid identifies a row within its table. In ssmr it holds the row's key, as encoded by AppendKey. An integer key
+// is printed in PostgreSQL's (block,offset) form. Any other key is printed in hex, as in (x0161620001).
 
-// tidNumber is the number that a tid has as its key; false where the key is another.
+// tidNumber decodes a key that is a single integer in the range of a PostgreSQL tid. It returns false for other
+// keys.
 func tidNumber(key string) (int64, bool) {
 	n, rest, err := decodeKeyInt([]byte(key))
 	return n, err == nil && len(rest) == 0 && n >= 0 && n < 1<<48

@@ -7,12 +7,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// A timetz is the bytes below, whose order is PostgreSQL's: that of the moments, then that of the offsets.
+// A timetz is stored as the following bytes, which sort in PostgreSQL's order: by UTC time, then by offset. Both
+// fields have their sign bit flipped.
 //
-//	time of day in UTC (microseconds, 8 bytes), offset west of UTC (seconds, 4 bytes), both with the sign turned
+//	time of day in UTC (microseconds, 8 bytes), offset west of UTC (seconds, 4 bytes)
 
-// NewTimeTZ makes a time of day (microseconds since midnight, 24:00 included) with its offset (seconds east
-// of UTC).
+// NewTimeTZ returns a timetz from microseconds since midnight (24:00 is allowed) and an offset in seconds east of
+// UTC.
 func NewTimeTZ(micros int64, offset int) Datum {
 	var b [12]byte
 	binary.BigEndian.PutUint64(b[:], uint64(micros-int64(offset)*microsPerSecond)^1<<63)
@@ -20,7 +21,7 @@ func NewTimeTZ(micros int64, offset int) Datum {
 	return NewBytes(b[:])
 }
 
-// TimeTZ returns a timetz as NewTimeTZ takes it.
+// TimeTZ is the inverse of NewTimeTZ.
 func (d Datum) TimeTZ() (micros int64, offset int) {
 	if d.kind != KindBytes || len(d.s) != 12 {
 		return 0, 0
@@ -35,7 +36,8 @@ func appendTimeTZ(dst []byte, d Datum) []byte {
 	return appendOffset(appendTime(dst, micros), offset)
 }
 
-// parseTimeTZ reads a time; one without an offset has that of its date, or of today, in the session's zone.
+// parseTimeTZ parses a timetz. Without an explicit zone, it uses the offset of the session's time zone on the given
+// date, or today if there is no date.
 func parseTimeTZ(s string, f *Format) (Datum, error) {
 	d, err := decodeText(s, "time with time zone", true, f)
 	if err != nil {
@@ -63,8 +65,8 @@ func parseTimeTZ(s string, f *Format) (Datum, error) {
 	return NewTimeTZ(d.timeOfDay(), offset), nil
 }
 
-// OffsetToday is the zone's offset (seconds east of UTC) at a time of today. now is a timestamptz; if it is 0,
-// there is an answer only where the offset is always the same.
+// OffsetToday returns the zone's offset, in seconds east of UTC, at the given time of day on the date of now. now
+// is a timestamptz. If it is 0, ok is true only for a zone with a fixed offset.
 func (z Zone) OffsetToday(micros, now int64) (offset int, ok bool) {
 	if now == 0 {
 		if z.abbreviation != "" || z.Location != time.UTC && !isFixed(z.Location) {

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// Type is an SQL type: a PostgreSQL OID and a type modifier, which holds the
-// length, precision or scale as PostgreSQL encodes it; -1 means none. Types are
-// comparable; types of the same OID and other modifiers hold the same values.
+// Type is an SQL type: a PostgreSQL OID and a type modifier. The modifier encodes the length, precision or scale as
+// in PostgreSQL, and is -1 if there is none. Types can be compared with ==. Types that differ only in their
+// modifier use the same representation of values.
 type Type struct {
 	OID uint32 `json:"oid"`
 	Mod int32  `json:"mod"`
 }
 
-// The supported types, without modifiers. Unknown is the type of a quoted
-// literal whose type nothing has decided yet; its values are texts.
+// The supported types, without modifiers. Unknown is the type of a quoted literal whose type has not been inferred
+// yet. Its values are strings.
 var (
 	Bool        = Type{16, -1}
 	Bytea       = Type{17, -1}
@@ -46,9 +46,9 @@ var (
 	Bit         = Type{1560, -1}
 	Varbit      = Type{1562, -1} // bit varying
 	JSONPath    = Type{4072, -1}
-	Record      = Type{2249, -1} // rows
+	Record      = Type{2249, -1} // row values
 
-	// The types of the system catalog. QuotedChar is "char", of one byte.
+	// The types used by the system catalogs. QuotedChar is the one-byte type "char".
 	QuotedChar   = Type{18, -1}
 	Int2Vector   = Type{22, -1}
 	RegProc      = Type{24, -1}
@@ -56,7 +56,7 @@ var (
 	XID          = Type{28, -1}
 	CID          = Type{29, -1}
 	OIDVector    = Type{30, -1}
-	NodeTree     = Type{194, -1} // an expression, as its text
+	NodeTree     = Type{194, -1} // an expression, stored as text
 	ACLItem      = Type{1033, -1}
 	RegProcedure = Type{2202, -1}
 	RegOper      = Type{2203, -1}
@@ -84,18 +84,18 @@ var (
 	TIDArray      = Type{1010, -1}
 )
 
-// typeInfo is what is known of an OID.
+// typeInfo describes a supported type.
 type typeInfo struct {
 	oid   uint32
-	elem  uint32 // of an array
-	array uint32 // the type of arrays of it
-	kind  Kind   // of the values
+	elem  uint32 // OID of the element type; 0 if this is not an array
+	array uint32 // OID of the corresponding array type; 0 if there is none
+	kind  Kind   // representation of the values
 	len   int16  // as in pg_type.typlen
 	name  string // as in pg_type.typname
-	sql   string // as format_type says it
+	sql   string // as printed by format_type
 }
 
-// types is looked up by infoOf.
+// types lists the built-in types. Use infoOf to look one up.
 var types = [...]typeInfo{
 	{16, 0, 1000, KindBool, 1, "bool", "boolean"},
 	{17, 0, 1001, KindBytes, -1, "bytea", "bytea"},
@@ -198,7 +198,7 @@ var types = [...]typeInfo{
 	{oidCITextArray, oidCIText, 0, KindArray, -1, "_citext", "citext[]"},
 }
 
-// typeIndex is where in types an OID stands, from 1; all OIDs are small.
+// typeIndex maps a built-in OID to its one-based position in types. An array suffices because these OIDs are small.
 var typeIndex = [4200]uint8{
 	16: 1, 17: 2, 19: 3, 20: 4, 21: 5, 23: 6, 25: 7, 26: 8, 114: 9, 700: 10,
 	701: 11, 705: 12, 1042: 13, 1043: 14, 1082: 15, 1083: 16, 1114: 17, 1184: 18, 1186: 19, 1700: 20,
@@ -211,7 +211,7 @@ var typeIndex = [4200]uint8{
 	1560: 80, 1562: 81, 1561: 82, 1563: 83, 1266: 84, 1270: 85, 4072: 86, 4073: 87, 2249: 88, 2287: 89, 27: 90, 1010: 91,
 }
 
-// infoOf returns what is known of an OID; nil if it is not supported.
+// infoOf returns the description of a type, or nil if the OID is not supported.
 func infoOf(oid uint32) *typeInfo {
 	if oid < uint32(len(typeIndex)) {
 		if i := typeIndex[oid]; i > 0 {
@@ -221,7 +221,7 @@ func infoOf(oid uint32) *typeInfo {
 	return userType(oid)
 }
 
-// ByOID returns the type of an OID; false if it is not supported.
+// ByOID returns the type with the given OID, or false if it is not supported.
 func ByOID(oid uint32) (Type, bool) {
 	if infoOf(oid) == nil {
 		return Type{}, false
@@ -229,7 +229,7 @@ func ByOID(oid uint32) (Type, bool) {
 	return Type{oid, -1}, true
 }
 
-// Name is the name in pg_type: "int4", "_text".
+// Name returns the type's name in pg_type, such as "int4" or "_text".
 func (t Type) Name() string {
 	if i := infoOf(t.OID); i != nil && i.name != "" {
 		return i.name
@@ -237,7 +237,7 @@ func (t Type) Name() string {
 	return strconv.FormatUint(uint64(t.OID), 10)
 }
 
-// Len is the length as RowDescription tells it: -1 for variable lengths.
+// Len returns the type's size as reported in RowDescription, or -1 for a variable-length type.
 func (t Type) Len() int16 {
 	if i := infoOf(t.OID); i != nil {
 		return i.len
@@ -245,7 +245,7 @@ func (t Type) Len() int16 {
 	return -1
 }
 
-// Kind is the kind of the type's values (NULL aside); KindNull for Void.
+// Kind returns the kind of the type's non-NULL values. It returns KindNull for Void.
 func (t Type) Kind() Kind {
 	if i := infoOf(t.OID); i != nil {
 		return i.kind
@@ -253,8 +253,8 @@ func (t Type) Kind() Kind {
 	return KindNull
 }
 
-// Elem returns the type of the elements of an array type, with the array's
-// modifier; false if the type is no array.
+// Elem returns the element type of an array type, with the array's modifier. It returns false if t is not an array
+// type.
 func (t Type) Elem() (Type, bool) {
 	if userType(t.OID) == &enumArray {
 		return Type{t.OID - 1, t.Mod}, true
@@ -265,8 +265,8 @@ func (t Type) Elem() (Type, bool) {
 	return Type{}, false
 }
 
-// Array returns the type of arrays of the type, with its modifier; false if
-// there is none.
+// Array returns the array type whose elements have type t, with the same modifier. It returns false if there is
+// none.
 func (t Type) Array() (Type, bool) {
 	if t.IsEnum() {
 		return Type{t.OID + 1, t.Mod}, true
@@ -280,7 +280,7 @@ func (t Type) Array() (Type, bool) {
 // IsArray reports whether the type is an array type.
 func (t Type) IsArray() bool { return t.Kind() == KindArray }
 
-// Is reports whether the types are the same, modifiers aside.
+// Is reports whether the types are the same, ignoring modifiers.
 func (t Type) Is(other Type) bool { return t.OID == other.OID }
 
 // WithMod returns the type with another modifier.
@@ -294,7 +294,7 @@ func (t Type) IsInteger() bool {
 // IsFloat reports whether the type is real or double precision.
 func (t Type) IsFloat() bool { return t.OID == Float4.OID || t.OID == Float8.OID }
 
-// IsPseudo reports whether values have the type while a statement runs, and columns cannot.
+// IsPseudo reports whether t is a pseudo-type, which expressions can have but columns cannot.
 func (t Type) IsPseudo() bool {
 	switch t.OID {
 	case Unknown.OID, Void.OID, Record.OID, RecordArray.OID:
@@ -303,10 +303,10 @@ func (t Type) IsPseudo() bool {
 	return false
 }
 
-// IsNumeric reports whether the type is a number: an integer, a float, numeric.
+// IsNumeric reports whether t is an integer type, a float type or numeric.
 func (t Type) IsNumeric() bool { return t.IsInteger() || t.IsFloat() || t.OID == Numeric.OID }
 
-// IsString reports whether the type is text, varchar, char or name; not unknown.
+// IsString reports whether t is text, varchar, char or name. Unknown does not count.
 func (t Type) IsString() bool {
 	switch t.OID {
 	case Text.OID, Varchar.OID, Char.OID, Name.OID:
@@ -315,8 +315,8 @@ func (t Type) IsString() bool {
 	return false
 }
 
-// IsOIDAlias reports whether the type is regclass or one of its like: an oid that is written as the
-// name of what it numbers.
+// IsOIDAlias reports whether t is an OID alias type such as regclass, whose values are printed as the names of
+// catalog objects.
 func (t Type) IsOIDAlias() bool {
 	switch t.OID {
 	case RegProc.OID, RegProcedure.OID, RegOper.OID, RegOperator.OID, RegClass.OID, RegType.OID,
@@ -326,12 +326,13 @@ func (t Type) IsOIDAlias() bool {
 	return false
 }
 
-// unsigned reports whether the type's values are numbers of 32 bits without a sign.
+// unsigned reports whether the type's values are unsigned 32-bit integers.
 func (t Type) unsigned() bool {
 	return t.OID == OID.OID || t.OID == XID.OID || t.OID == CID.OID || t.IsOIDAlias()
 }
 
-// IsVector reports whether the type is an array that is written without braces, and counts from 0.
+// IsCatalogVector reports whether t is int2vector or oidvector. These arrays have lower bound 0 and are printed
+// without braces.
 func (t Type) IsVector() bool { return t.OID == Int2Vector.OID || t.OID == OIDVector.OID }
 
 // IsDateTime reports whether the type is date, time, timestamp, timestamptz or
@@ -341,18 +342,18 @@ func (t Type) IsDateTime() bool {
 	return k >= KindDate && k <= KindInterval
 }
 
-// VarcharOf is character varying(n).
+// VarcharOf returns the type character varying(n).
 func VarcharOf(n int) Type { return Type{Varchar.OID, int32(n) + 4} }
 
-// CharOf is character(n).
+// CharOf returns the type character(n).
 func CharOf(n int) Type { return Type{Char.OID, int32(n) + 4} }
 
-// NumericOf is numeric(precision, scale).
+// NumericOf returns the type numeric(precision, scale).
 func NumericOf(precision, scale int) Type {
 	return Type{Numeric.OID, int32(precision<<16|scale&0x7ff) + 4}
 }
 
-// MaxLen is the n of character(n) and character varying(n).
+// MaxLen returns the n of character(n) or character varying(n).
 func (t Type) MaxLen() (n int, ok bool) {
 	if (t.OID == Varchar.OID || t.OID == Char.OID) && t.Mod >= 4 {
 		return int(t.Mod) - 4, true
@@ -369,7 +370,7 @@ func (t Type) PrecisionScale() (precision, scale int, ok bool) {
 	return int(m>>16) & 0xffff, int((m&0x7ff)^1024) - 1024, true
 }
 
-// FractionDigits is the p of time(p), timestamp(p), timestamptz(p), interval(p).
+// FractionDigits returns the precision p of time(p), timetz(p), timestamp(p), timestamptz(p) or interval(p).
 func (t Type) FractionDigits() (p int, ok bool) {
 	switch t.OID {
 	case Time.OID, TimeTZ.OID, Timestamp.OID, TimestampTZ.OID:
@@ -381,7 +382,7 @@ func (t Type) FractionDigits() (p int, ok bool) {
 	return 0, false
 }
 
-// String is the type as error messages say it: "character varying(20)".
+// String returns the type's name as used in error messages, such as "character varying(20)".
 func (t Type) String() string {
 	if e, ok := t.Elem(); ok && !t.IsVector() {
 		return e.String() + "[]"

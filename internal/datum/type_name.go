@@ -6,11 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// ByName finds a type by the name that SQL gives it, in lower case without
-// quotes and with single spaces ("int", "character varying", "timestamp with
-// time zone", "pg_catalog.int4"; "[]" at the end or "_" in front is an array),
-// and the modifiers between parentheses. It fails with 42704, and with 22023
-// where the modifiers are wrong.
+// ByName returns the type with the given SQL name and parenthesized modifiers. The name must be lowercase, unquoted
+// and single-spaced, as in "int", "character varying" or "pg_catalog.int4". The suffix "[]" or the prefix "_"
+// denotes an array. An unknown name is a 42704 error, and invalid modifiers are a 22023 error.
 func ByName(name string, mods []int32) (Type, error) {
 	base, array := name, false
 	for strings.HasSuffix(base, "[]") {
@@ -46,7 +44,7 @@ func ByName(name string, mods []int32) (Type, error) {
 	return t, nil
 }
 
-// typeAliases are the names that are not in pg_type.
+// typeAliases lists the SQL type names that are not in pg_type.
 var typeAliases = [...]struct {
 	name string
 	oid  uint32
@@ -61,7 +59,7 @@ var typeAliases = [...]struct {
 	{"timestamp with time zone", 1184}, {"time with time zone", 1266}, {"bit varying", 1562},
 }
 
-// modOf turns the modifiers of a type's name into PostgreSQL's type modifier.
+// modOf encodes the parenthesized modifiers of a type name as a PostgreSQL type modifier.
 func modOf(t Type, name string, mods []int32) (int32, error) {
 	if e, ok := t.Elem(); ok {
 		t = e
@@ -110,7 +108,7 @@ func modOf(t Type, name string, mods []int32) (int32, error) {
 	return -1, nil
 }
 
-// MaxCharLen is the greatest n of character(n) and character varying(n).
+// MaxCharLen is the maximum n of character(n) and character varying(n).
 const MaxCharLen = 10485760
 
 func numericMod(mods []int32, bad func() error) (int32, error) {
@@ -146,7 +144,7 @@ func timeMod(t Type, mods []int32, bad func() error) (int32, error) {
 	if len(mods) != 1 || mods[0] < 0 {
 		return -1, bad()
 	}
-	p := min(mods[0], 6) // PostgreSQL warns and reduces
+	p := min(mods[0], 6) // PostgreSQL also reduces it, with a warning
 	if t.OID == Interval.OID {
 		return IntervalFull<<16 | p, nil
 	}

@@ -6,28 +6,30 @@ import (
 	"unsafe"
 )
 
-// Vector holds the values of one column of many rows, in much less memory than as many Datums take. They are numbers
-// of one kind, or texts, and NULLs. First all are appended, then any number of readers load them.
+// ColumnVector stores one column of many rows in far less memory than a slice of Datums. It holds either numbers of
+// one kind or strings, plus NULLs. Append all values and call Pack. After that, any number of readers may call Load
+// concurrently.
 type Vector struct {
-	kind  Kind  // of those that are not NULL
-	scale int64 // of numerics
+	kind  Kind  // kind of the non-NULL values
+	scale int64 // common scale, if the values are numerics
 	text  []byte
 	nulls []uint64
-	// values are numbers, or where texts end. With a dictionary they are places in it, and that says where the texts end.
+	// values holds the numbers, or the end offset of each string in text. With a dictionary, it holds indexes into
+	// dictionary, which in turn holds the end offsets.
 	values     packedInts
 	dictionary []int32
 }
 
-// packedInts are integers in as few bytes as their differences need. One of the lists has them.
+// packedInts stores integers in the narrowest width that covers their range. Only one of the slices is in use.
 type packedInts struct {
 	least, most int64
-	u8          []uint8 // less least
+	u8          []uint8 // u8, u16 and u32 hold offsets from minValue
 	u16         []uint16
 	u32         []uint32
-	wide        []int64 // as they are; all are here before pack
+	wide        []int64 // plain values; holds all values until pack is called
 }
 
-// Append adds a value, which is copied. It reports false where the vector cannot hold it beside the others.
+// Append adds a copy of d. It returns false if d cannot be stored together with the existing values.
 func (v *Vector) Append(d *Datum) bool {
 	if d.kind == KindNull {
 		v.appendNull()
@@ -65,12 +67,12 @@ func (v *Vector) appendNull() {
 
 func (v *Vector) isNull(i int) bool { return i/64 < len(v.nulls) && v.nulls[i/64]>>(i%64)&1 == 1 }
 
-// Pack is called when all values are there.
+// Pack compresses the vector. Call it once, after the last Append.
 func (v *Vector) Pack() {
 	all := v.values.wide
 	if len(v.text) > 0 {
 		v.makeDictionary()
-	} else if len(v.nulls) > 0 { // they take the number of another value, so that they do not widen the range
+	} else if len(v.nulls) > 0 { // give NULLs an existing value, so that they do not widen the range
 		some := int64(0)
 		for i, n := range all {
 			if !v.isNull(i) {
@@ -87,7 +89,7 @@ func (v *Vector) Pack() {
 	v.values.pack()
 }
 
-// makeDictionary keeps each text once, if there are few.
+// makeDictionary switches to dictionary encoding if there are at most 256 distinct strings.
 func (v *Vector) makeDictionary() {
 	ends := v.values.wide
 	places, codes := make(map[string]int64), make([]int64, len(ends))
@@ -147,13 +149,13 @@ func (p *packedInts) at(i int) int64 {
 	return p.wide[i]
 }
 
-// Bytes is the memory that the values take.
+// Bytes returns the memory used by the values.
 func (v *Vector) Bytes() int {
 	p := &v.values
 	return len(v.text) + len(p.u8) + 2*len(p.u16) + 4*len(p.u32) + 8*len(p.wide) + 4*len(v.dictionary) + 8*len(v.nulls)
 }
 
-// Load sets d to a value. Texts are the vector's.
+// Load sets d to the i-th value. Strings point into the vector's memory.
 func (v *Vector) Load(i int, d *Datum) {
 	if v.isNull(i) {
 		*d = Datum{}

@@ -2,10 +2,10 @@ package datum
 
 import "math"
 
-// The filters of a vector take places of rows, and leave in that list those that pass. A test is of the value that was
-// loaded into a Datum, and has to say the same of the same value.
+// The filter methods take a list of row indexes, and compact it in place to the rows that pass. They load each
+// value into *value and then call test, which must be deterministic.
 
-// Filter leaves the rows whose value passes a test. Where there are few values it tests each of them once.
+// Filter returns the rows whose value passes test. If the vector has few distinct values, it tests each only once.
 func (v *Vector) Filter(rows []uint16, value *Datum, test func() (bool, error)) ([]uint16, error) {
 	const null = math.MaxUint8 + 1
 	var tested, passes [null + 1]bool
@@ -31,7 +31,7 @@ func (v *Vector) Filter(rows []uint16, value *Datum, test func() (bool, error)) 
 	return kept, nil
 }
 
-// ordered reports whether values are in the order of their numbers.
+// ordered reports whether the stored integers sort in the same order as the values.
 func (v *Vector) ordered() bool {
 	switch v.kind {
 	case KindInt, KindNumeric, KindDate, KindTime, KindTimestamp, KindTimestampTZ:
@@ -40,8 +40,8 @@ func (v *Vector) ordered() bool {
 	return false
 }
 
-// FilterBound is Filter by a test that all values pass up to a bound, or from one on, and NULL does not. It finds the bound by
-// bisection, so it tests values that the vector does not have.
+// FilterBound is like Filter for a monotonic test, such as a comparison with a constant. The test must reject NULL.
+// FilterBound finds the boundary by binary search, so it may test values that are not in the vector.
 func (v *Vector) FilterBound(rows []uint16, value *Datum, test func() (bool, error)) (_ []uint16, err error) {
 	if !v.ordered() {
 		return v.Filter(rows, value, test)
@@ -81,8 +81,8 @@ func (v *Vector) FilterBound(rows []uint16, value *Datum, test func() (bool, err
 	return v.withoutNulls(rows[:count]), nil
 }
 
-// FilterPairs leaves the rows whose value is less than, equal to, or greater than that of another vector, as far as these pass. It
-// reports false, and does nothing, where their numbers do not tell.
+// FilterPairs compares v with other row by row. It returns the rows whose result is selected by less, equal or
+// greater. If the stored integers are not directly comparable, it returns rows unchanged and false.
 func (v *Vector) FilterPairs(rows []uint16, other *Vector, less, equal, greater bool) ([]uint16, bool) {
 	if !v.ordered() || v.kind != other.kind || v.scale != other.scale {
 		return rows, false

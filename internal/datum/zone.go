@@ -10,10 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// ParseTimeZone finds a time zone by what SET TIME ZONE accepts: a name
-// ("Europe/Berlin", in any case), hours east of UTC ("2", "-3.5"), a POSIX zone
-// ("<+02>-02", where west is positive). It fails with 22023. The location's
-// name is what SHOW TimeZone says.
+// ParseTimeZone parses a time zone as SET TIME ZONE does. It accepts a case-insensitive name ("Europe/Berlin"),
+// hours east of UTC ("2", "-3.5"), or a POSIX zone ("<+02>-02"), in which west is positive. Invalid input is a
+// 22023 error. The name of the result is the output of SHOW TimeZone.
 func ParseTimeZone(name string) (*time.Location, error) {
 	if hours, err := strconv.ParseFloat(name, 64); err == nil && math.Abs(hours) < 168 && !strings.ContainsAny(name, "xX_") {
 		return hoursZone(int(math.Round(hours * 3600))), nil
@@ -24,15 +23,15 @@ func ParseTimeZone(name string) (*time.Location, error) {
 	return nil, pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"TimeZone\": \"%s\"", name)
 }
 
-// A Zone is what the name of a time zone means beside a time: a time zone, or an
-// abbreviation that has stood for several offsets in one.
+// Zone is the time zone of a date/time value. It is either a plain time zone, or an abbreviation whose offset has
+// changed over the history of a time zone.
 type Zone struct {
 	Location     *time.Location
-	abbreviation string // in upper case; empty: Location's offset counts
+	abbreviation string // uppercase; empty for a plain time zone
 }
 
-// FindZone finds a time zone by what AT TIME ZONE accepts: an abbreviation ("CET",
-// which is an offset) or what SET TIME ZONE accepts but for hours. It fails with 22023.
+// FindZone looks up a time zone as AT TIME ZONE does. It accepts an abbreviation such as "CET", which denotes an
+// offset, and any input of ParseTimeZone other than a number of hours. An unknown zone is a 22023 error.
 func FindZone(name string) (Zone, error) {
 	if len(name) > maxShortText {
 		return Zone{}, badZone(name)
@@ -46,8 +45,8 @@ func FindZone(name string) (Zone, error) {
 	return Zone{}, badZone(name)
 }
 
-// FindInputZone finds a time zone as make_timestamptz accepts it: by an offset with a
-// sign, where east is positive ("+05:30"), or as FindZone does. It fails with 22023.
+// FindInputZone looks up a time zone as make_timestamptz does. It accepts a signed offset in which east is positive
+// ("+05:30"), and any input of FindZone. An unknown zone is a 22023 error.
 func FindInputZone(name string) (Zone, error) {
 	if name != "" && isDigit(name[0]) {
 		return Zone{}, pgerror.New(pgerror.InvalidParameterValue, "invalid input syntax for type %s: \"%s\"", "numeric time zone", name).
@@ -73,14 +72,14 @@ func (a *zoneAbbreviation) find() Zone {
 	return Zone{Location: databaseZone(a.zone), abbreviation: name}
 }
 
-// Abbreviation is what the abbreviation of a time zone stands for at a time.
+// AbbreviationInfo describes the meaning of a time zone abbreviation at a given time.
 type Abbreviation struct {
 	Name     string
 	Offset   time.Duration // east of UTC
-	Daylight bool          // it is one of daylight saving time
+	Daylight bool          // true if it denotes daylight saving time
 }
 
-// Abbreviations are all that FindZone knows, by name.
+// Abbreviations returns all abbreviations that FindZone accepts, sorted by name, with their meaning at now.
 func Abbreviations(now time.Time) []Abbreviation {
 	list := make([]Abbreviation, len(zoneAbbreviations))
 	for i := range zoneAbbreviations {
@@ -102,13 +101,13 @@ func (z Zone) UTC(local int64) int64 {
 	return UTCMicros(local, z.at(UTCMicros(local, z.Location)))
 }
 
-// at is the offset that an abbreviation stands for at a time: that of its last use
-// before, else of its first after; the zone's own if it has had none.
+// at returns the location to use at the given time. For an abbreviation, that is the offset of its latest earlier
+// use, or else of its first later use. If the zone never used the abbreviation, it is the zone itself.
 func (z Zone) at(utc int64) *time.Location {
 	if z.abbreviation == "" || utc == TimestampInfinity || utc == TimestampMinusInfinity {
 		return z.Location
 	}
-	// What holds in 2100 repeats itself for ever.
+	// The rules in effect in 2100 repeat forever.
 	const last = 100 * 366 * 24 * 3600
 	t := time.Unix(min(utc/microsPerSecond, last)+unix2000, 0).In(z.Location)
 	for before := t; ; {
@@ -129,7 +128,7 @@ func (z Zone) at(utc int64) *time.Location {
 		if end.IsZero() {
 			break
 		}
-		if !end.After(after) { // time ends leap years that follow rules a day early
+		if !end.After(after) { // package time ends rule-based leap years one day early
 			end = after.Add(24 * time.Hour)
 		}
 		after = end
@@ -141,7 +140,7 @@ func badZone(name string) error {
 	return pgerror.New(pgerror.InvalidParameterValue, "time zone \"%s\" not recognized", name)
 }
 
-// hoursZone is the zone that SET TIME ZONE makes of a number.
+// fixedOffsetZone returns the zone that SET TIME ZONE creates for a numeric offset, given in seconds.
 func hoursZone(offset int) *time.Location {
 	if offset == 0 {
 		return time.FixedZone("<+00>-00", 0)
@@ -152,8 +151,8 @@ func hoursZone(offset int) *time.Location {
 
 func offsetText(offset int) string { return string(appendOffset(nil, offset)) }
 
-// zoneByName finds a zone of the database in any case, or a POSIX zone without
-// daylight saving; nil if there is none.
+// zoneByName returns the named zone from the time zone database, ignoring case, or else parses name as a POSIX
+// zone. It returns nil if both fail.
 func zoneByName(name string) *time.Location {
 	if name == "" || len(name) > 64 {
 		return nil
@@ -164,9 +163,8 @@ func zoneByName(name string) *time.Location {
 	return posixZone(name)
 }
 
-// posixZone reads a POSIX zone: ABC[+-]hh[:mm[:ss]], where ABC may be missing or stand
-// in <>, and west is positive; behind it perhaps the name of the summer time with its
-// offset and rules. nil if it is none.
+// posixZone parses a POSIX zone of the form ABC[+-]hh[:mm[:ss]], in which west is positive. ABC may be missing or
+// enclosed in <>. A daylight saving name, offset and rules may follow. It returns nil if name is invalid.
 func posixZone(name string) *time.Location {
 	name = strings.ToUpper(name)
 	winter, rest, ok := posixName(name)
@@ -183,8 +181,8 @@ func posixZone(name string) *time.Location {
 	return summerZone(name, winter, offset, rest)
 }
 
-// posixName cuts a name off. PostgreSQL has it end where a number or a rule begins, and takes '3.5' for 3 with the
-// summer time "." of 5.
+// posixName splits the leading zone abbreviation off s. As in PostgreSQL, it ends where a number or a rule begins.
+// Thus '3.5' means offset 3, with a daylight saving zone named "." at offset 5.
 func posixName(s string) (name, rest string, ok bool) {
 	if strings.HasPrefix(s, "<") {
 		return strings.Cut(s[1:], ">")
@@ -226,10 +224,10 @@ func findAbbreviation(name string) *zoneAbbreviation {
 // unix2000 is 2000-01-01 00:00 UTC in seconds since 1970.
 const unix2000 = 946684800
 
-// Micros is a time in microseconds since 2000-01-01 00:00 UTC: what a timestamptz holds.
+// Micros converts t to microseconds since 2000-01-01 00:00 UTC, the representation of a timestamptz.
 func Micros(t time.Time) int64 { return t.UnixMicro() - unix2000*microsPerSecond }
 
-// TimestampTZOf is the timestamptz of a time; NULL for the zero time.
+// TimestampTZOf returns t as a timestamptz, or NULL if t is the zero time.
 func TimestampTZOf(t time.Time) Datum {
 	if t.IsZero() {
 		return Null
@@ -237,7 +235,7 @@ func TimestampTZOf(t time.Time) Datum {
 	return NewTimestampTZ(Micros(t))
 }
 
-// offsetAt is a zone's offset, in seconds east of UTC, at a timestamptz.
+// offsetAt returns a zone's offset at the given timestamptz, in seconds east of UTC.
 func offsetAt(utc int64, loc *time.Location) int64 {
 	if loc == time.UTC {
 		return 0
@@ -250,20 +248,20 @@ func offsetAt(utc int64, loc *time.Location) int64 {
 	return int64(offset)
 }
 
-// ZoneNameAt is a zone's abbreviation at a timestamptz.
+// ZoneNameAt returns a zone's abbreviation at the given timestamptz.
 func ZoneNameAt(utc int64, loc *time.Location) string {
 	if loc == nil {
 		return "UTC"
 	}
 	name, _ := time.Unix(utc/microsPerSecond+unix2000, 0).In(loc).Zone()
 	if label, rest, ok := posixName(name); ok && (label != "" && rest != "" || strings.Contains(rest, ":")) {
-		return label // of a zone without summer time, whose only name is all of it
+		return label // a fixed POSIX zone is named by its whole specification
 	}
 	return name
 }
 
-// LocalMicros converts a timestamptz to the timestamp in a time zone (nil is
-// UTC). Infinite ones stay what they are.
+// LocalMicros converts a timestamptz to the local timestamp in loc. A nil loc means UTC. Infinite values are
+// returned unchanged.
 func LocalMicros(utc int64, loc *time.Location) int64 {
 	if loc == nil || utc == TimestampInfinity || utc == TimestampMinusInfinity {
 		return utc
@@ -271,10 +269,9 @@ func LocalMicros(utc int64, loc *time.Location) int64 {
 	return utc + offsetAt(utc, loc)*microsPerSecond
 }
 
-// UTCMicros converts a timestamp in a time zone to a timestamptz: the reverse of
-// LocalMicros, with PostgreSQL's choice for times that a clock change skips
-// (the offset before it) or repeats (the offset after it). The result may be
-// out of range, see validTimestamp.
+// UTCMicros converts a local timestamp in loc to a timestamptz. It is the inverse of LocalMicros. As in PostgreSQL,
+// a time that a clock change skips uses the offset before the change, and a repeated time uses the offset after it.
+// The result may be out of range (see validTimestamp).
 func UTCMicros(local int64, loc *time.Location) int64 {
 	if loc == nil || loc == time.UTC || local == TimestampInfinity || local == TimestampMinusInfinity {
 		return local
@@ -283,7 +280,8 @@ func UTCMicros(local int64, loc *time.Location) int64 {
 	after := offsetAt(local+microsPerDay, loc)
 	first, second := local-before*microsPerSecond, local-after*microsPerSecond
 	if before == after {
-		// Nothing changes within a day, or it changes twice: see what holds then.
+		// The offset changes either never or twice within a day of this time. Use the offset in effect at the time
+		// itself.
 		return local - offsetAt(first, loc)*microsPerSecond
 	}
 	if offsetAt(second, loc) == after {

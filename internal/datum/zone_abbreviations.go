@@ -1,15 +1,15 @@
 package datum
 
-// zoneAbbreviation is an abbreviation of a time zone: an offset from UTC, or
-// the name of the zone whose offset of the time it means.
+// zoneAbbreviation defines a time zone abbreviation, either by a fixed offset from UTC or by the zone whose history
+// determines the offset.
 type zoneAbbreviation struct {
 	name     string
-	offset   int32 // seconds, east positive
+	offset   int32 // seconds east of UTC
 	zone     string
-	daylight bool // the offset is one of daylight saving time
+	daylight bool // true if it denotes daylight saving time
 }
 
-// zoneAbbreviations are PostgreSQL's default ones, in order.
+// zoneAbbreviations is PostgreSQL's default set of abbreviations, sorted by name.
 var zoneAbbreviations = [...]zoneAbbreviation{
 	{"acdt", 37800, "", true},
 	{"acsst", 37800, "", true},

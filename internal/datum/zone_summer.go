@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// summerZone makes a POSIX zone with summer time: winter is its name, offset is in
-// seconds west of UTC, and summer what stands behind that. nil where it cannot be read.
+// posixDSTZone builds a POSIX zone with daylight saving time. winter and offset are the name and offset (seconds
+// west of UTC) of standard time, and summer is the rest of the specification. It returns nil if that is invalid.
 func summerZone(name, winter string, offset int, summer string) *time.Location {
 	label, rest, ok := posixName(summer)
 	if !ok || label == "" {
 		return nil
 	}
-	// Package time reads such rules in the footer of a zone's file (RFC 8536, 3.3), here of
-	// one without changes, whose only offset has a name that shows if the rules are wrong.
+	// Package time parses such rules only in the footer of a TZif file (RFC 8536, 3.3), so build a file without
+	// transitions. Its only offset has a placeholder name, which shows up in the result if the footer could not be
+	// parsed.
 	const unread = "?"
 	file := append(zoneFileHeader(0, 0), zoneFileHeader(1, 2)...)
 	file = binary.BigEndian.AppendUint32(file, uint32(int32(-offset)))
@@ -29,7 +30,7 @@ func summerZone(name, winter string, offset int, summer string) *time.Location {
 	return loc
 }
 
-// zoneFileHeader is RFC 8536's, for a block without changes.
+// zoneFileHeader returns an RFC 8536 header for a data block without transitions.
 func zoneFileHeader(offsets, letters uint32) []byte {
 	head := append([]byte("TZif2"), make([]byte, 15+4*4)...)
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(head, offsets), letters)

@@ -11,21 +11,21 @@ import (
 	"time"
 )
 
-// zoneinfo is the time zone database (iana.org/time-zones, public domain) of
-// the Go release, lib/time/zoneinfo.zip. It comes with the program, not from the
-// machine: replicas that apply the same command must see the same rules.
+// zoneinfo is the IANA time zone database (iana.org/time-zones, public domain), copied from lib/time/zoneinfo.zip
+// of the Go release. It is embedded instead of read from the host, because replicas that apply the same command
+// must use the same rules.
 //
 //go:embed zoneinfo.zip
 var zoneinfo string
 
-// zone is a time zone of the database, loaded when it is first used.
+// tzdataZone is an entry of the time zone database. It is loaded on first use.
 type zone struct {
 	name string
 	file *zip.File
 	load func() *time.Location
 }
 
-// zones maps names in lower case. It is built once and not changed.
+// zones returns the time zone database, keyed by lowercase name. The map is built once and never modified.
 var zones = sync.OnceValue(func() map[string]*zone {
 	r, err := zip.NewReader(strings.NewReader(zoneinfo), int64(len(zoneinfo)))
 	if err != nil {
@@ -36,7 +36,7 @@ var zones = sync.OnceValue(func() map[string]*zone {
 		if strings.HasSuffix(f.Name, "/") {
 			continue
 		}
-		for _, name := range []string{f.Name, "posix/" + f.Name} { // without leap seconds, as all are here
+		for _, name := range []string{f.Name, "posix/" + f.Name} { // posix/ means no leap seconds, which is true of all zones here
 			z := &zone{name: name, file: f}
 			z.load = sync.OnceValue(z.read)
 			m[strings.ToLower(name)] = z
@@ -62,8 +62,7 @@ func (z *zone) read() *time.Location {
 	return loc
 }
 
-// databaseZone finds a zone of the database by its name in any case; nil if
-// there is none.
+// databaseZone looks up a zone in the time zone database, ignoring case. It returns nil if there is none.
 func databaseZone(name string) *time.Location {
 	lower := strings.ToLower(name)
 	if lower == "utc" {
@@ -75,7 +74,7 @@ func databaseZone(name string) *time.Location {
 	return nil
 }
 
-// Zones are the time zones of the database, by name.
+// Zones returns all zones in the time zone database, sorted by name.
 func Zones() (list []*time.Location) {
 	for _, name := range slices.Sorted(maps.Keys(zones())) {
 		if !strings.HasPrefix(name, "posix/") {

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// absent is what PostgreSQL has and ssmr does not: names of types and of functions, by what they are for.
-// They are refused by name, and not as unknown.
+// unsupportedFeatures lists PostgreSQL features that ssmr does not implement, with the names of their types and
+// functions. Using one of the names fails with a "not supported" error instead of "does not exist".
 var absent = []struct{ what, types, functions string }{
 	{"full text search", "tsvector tsquery gtsvector regconfig regdictionary", `
 		array_to_tsvector get_current_ts_config json_to_tsvector jsonb_to_tsvector numnode phraseto_tsquery
@@ -35,19 +35,19 @@ var absent = []struct{ what, types, functions string }{
 		armor dearmor decrypt decrypt_iv encrypt encrypt_iv pgp_armor_headers pgp_key_id pgp_pub_decrypt pgp_pub_decrypt_bytea
 		pgp_pub_encrypt pgp_pub_encrypt_bytea pgp_sym_decrypt pgp_sym_decrypt_bytea pgp_sym_encrypt pgp_sym_encrypt_bytea`},
 	{wordSimilarity, "", "strict_word_similarity word_similarity"},
-	{"a threshold of similarity that can be set", "", "set_limit show_limit"},
-	{"addresses of objects", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
-	{"files of PostgreSQL's kind", "", `
+	{"a configurable similarity threshold", "", "set_limit show_limit"},
+	{"object address functions", "", "pg_get_object_address pg_identify_object pg_identify_object_as_address"},
+	{"PostgreSQL's data files", "", `
 		pg_control_checkpoint pg_control_init pg_control_recovery pg_control_system pg_filenode_relation pg_ls_archive_statusdir
 		pg_ls_dir pg_ls_logdir pg_ls_tmpdir pg_ls_waldir pg_stat_file pg_tablespace_databases`},
-	{"amounts of money", "money", "cash_words money"},
-	{"hardware addresses of 8 bytes", "macaddr8", "macaddr8 macaddr8_set7bit"},
-	{"cursors as values", "refcursor", ""},
-	{"numbers and snapshots of transactions", "xid8 pg_snapshot txid_snapshot", `
+	{"monetary types", "money", "cash_words money"},
+	{"8-byte MAC addresses", "macaddr8", "macaddr8 macaddr8_set7bit"},
+	{"cursor references", "refcursor", ""},
+	{"transaction ID and snapshot types", "xid8 pg_snapshot txid_snapshot", `
 		pg_current_snapshot pg_current_xact_id pg_current_xact_id_if_assigned pg_snapshot_xip pg_snapshot_xmax
 		pg_snapshot_xmin pg_visible_in_snapshot pg_xact_commit_timestamp pg_xact_status txid_current_snapshot
 		txid_snapshot_xip txid_snapshot_xmax txid_snapshot_xmin txid_status txid_visible_in_snapshot`},
-	{"a write-ahead log of PostgreSQL's kind", "pg_lsn", `
+	{"a PostgreSQL-compatible write-ahead log", "pg_lsn", `
 		pg_backup_start pg_backup_stop pg_create_restore_point pg_current_wal_flush_lsn pg_current_wal_insert_lsn
 		pg_current_wal_lsn pg_get_replication_slots pg_last_wal_receive_lsn pg_last_wal_replay_lsn
 		pg_last_xact_replay_timestamp pg_logical_emit_message pg_switch_wal pg_wal_lsn_diff pg_walfile_name pg_walfile_name_offset
@@ -56,12 +56,13 @@ var absent = []struct{ what, types, functions string }{
 		pg_logical_slot_peek_changes pg_replication_slot_advance`},
 }
 
-const wordSimilarity = "pg_trgm's similarity of words"
+const wordSimilarity = "pg_trgm's word similarity"
 
-// wordOperators are those of wordSimilarity.
+// wordOperators lists pg_trgm's word similarity operators.
 var wordOperators = []string{"<%", "%>", "<<%", "%>>", "<<->", "<->>", "<<<->", "<->>>"}
 
-// absentNames says for names of absent types, and functions, what they are for.
+// unsupportedNames returns maps from the names of unsupported types and functions to the description of their
+// feature.
 var absentNames = sync.OnceValues(func() (types, functions map[string]string) {
 	types, functions = map[string]string{}, map[string]string{}
 	for _, a := range absent {
@@ -75,22 +76,25 @@ var absentNames = sync.OnceValues(func() (types, functions map[string]string) {
 	return types, functions
 })
 
-// AbsentType refuses a type that PostgreSQL has and ssmr does not; nil for all others.
+// UnsupportedTypeError returns an error if name is a PostgreSQL type that ssmr does not implement, and nil
+// otherwise.
 func AbsentType(name string) *pgerror.Error {
 	types, _ := absentNames()
 	return refuseAbsent("type", name, types[name])
 }
 
-// AbsentFunction does so for functions.
+// UnsupportedFunctionError returns an error if name is a PostgreSQL function that ssmr does not implement, and nil
+// otherwise.
 func AbsentFunction(name string) *pgerror.Error {
 	if countsOfServer(name) && len(catalog().byName[name]) == 0 {
-		return refuseAbsent("function", name, "the counters of PostgreSQL's statistics")
+		return refuseAbsent("function", name, "PostgreSQL's cumulative statistics counters")
 	}
 	_, functions := absentNames()
 	return refuseAbsent("function", name, functions[name])
 }
 
-// countsOfServer reports whether a function is one of the many that read or reset PostgreSQL's statistics.
+// isStatisticsFunction reports whether name is one of the functions that read or reset PostgreSQL's cumulative
+// statistics.
 func countsOfServer(name string) bool {
 	return strings.HasPrefix(name, "pg_stat_get_") || strings.HasPrefix(name, "pg_stat_reset")
 }

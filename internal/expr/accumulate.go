@@ -7,13 +7,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// aggregateRow is a row of the table of aggregates.
+// aggregateDef defines one overload of an aggregate function, as a row of aggregateTable.
 type aggregateRow struct {
 	id      uint32
 	name    string
-	args    string // "*" for count(*)
+	args    string // comma-separated argument types; "*" for count(*)
 	ret     string
-	partial string // types of the partial state; "=" means the result's type
+	partial string // comma-separated types of the partial state; "=" means the result type
 	start   func(env *Env, a *Aggregate) Accumulator
 }
 

@@ -4,15 +4,15 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// BETWEEN and IN over rows use an operand several times. PostgreSQL writes it several times,
-// too, which doubles a nested expression at each level. Here only what is as small as a column
-// is written again. All else is in a *Between or a *RowIn, which computes it once; what is
-// volatile is computed at each use, as PostgreSQL does.
+// BETWEEN and row-wise IN use an operand several times. PostgreSQL duplicates the operand in the expression tree,
+// which doubles the size of a nested expression at each level. This package duplicates only operands that are about
+// as small as a column reference. Other operands are stored in a *Between or *RowIn node, which evaluates them
+// once. A volatile operand is still evaluated at each use, as in PostgreSQL.
 
-// maxCopied bounds the literals that are written again, in bytes.
+// maxCopyableBytes is the size of the largest literal that may be duplicated.
 const maxCopied = 64
 
-// copyable reports whether an operand may be written again.
+// copyable reports whether an operand is small enough to be duplicated in the expression tree.
 func copyable(e Expr) bool {
 	if c, ok := e.(*Cast); ok {
 		e = c.Arg
@@ -35,7 +35,8 @@ func allCopyable(list []Expr) bool {
 	return true
 }
 
-// again is an operand for its next use, which sees the type that the last one has decided.
+// refreshParamType prepares an operand for another use. If e is a parameter, the result has the type that was
+// inferred from its earlier uses.
 func again(e Expr) Expr {
 	if p, ok := e.(*Param); ok && p.types != nil {
 		return &Param{Index: p.Index, Typ: p.types.types[p.Index], types: p.types, kind: valueKind(p.types.types[p.Index])}
@@ -43,7 +44,8 @@ func again(e Expr) Expr {
 	return e
 }
 
-// operand is a value on its way through the comparisons of one evaluation, which ends with Env.resume.
+// cachedOperand holds the value of an operand across the comparisons of one evaluation. The caller must call
+// Env.releasePending at the end of the evaluation.
 type operand struct {
 	expr     Expr
 	volatile bool
@@ -63,13 +65,13 @@ func (o *operand) eval(env *Env) (datum.Datum, error) {
 	return v, err
 }
 
-// comparison is an operator over values that were computed before.
+// comparison is a comparison operator that is applied to already computed values.
 type comparison struct {
-	left, right Expr // what is compared, over a *CaseTest
+	left, right Expr // casts of the operands; a *CaseTest stands for the value
 	call        *Call
 }
 
-// compareTypes resolves a comparison.
+// resolveComparison resolves the comparison operator op for operands of types l and r.
 func compareTypes(op string, l, r datum.Type) (*comparison, error) {
 	fn, args, err := resolveOperator(op, newCaseTest(l), newCaseTest(r))
 	if err != nil {
@@ -78,7 +80,7 @@ func compareTypes(op string, l, r datum.Type) (*comparison, error) {
 	return &comparison{left: args[0], right: args[1], call: pairCall(fn, args[0].Type(), args[1].Type())}, nil
 }
 
-// resolvePair decides the types of untyped operands by what they are compared with.
+// resolvePair infers the type of an untyped operand from the operand that it is compared with.
 func resolvePair(op string, l, r *Expr) error {
 	_, args, err := resolveOperator(op, again(*l), again(*r))
 	if err != nil {
@@ -97,7 +99,7 @@ func (c *comparison) volatility() Volatility {
 	return max(c.call.Fn.Volatility, VolatilityOf(c.left), VolatilityOf(c.right))
 }
 
-// on compares two operands. Both are evaluated.
+// evalOperands evaluates both operands and compares them.
 func (c *comparison) on(env *Env, l, r *operand) (datum.Datum, error) {
 	a, err := l.eval(env)
 	if err != nil {
@@ -119,7 +121,7 @@ func (c *comparison) on(env *Env, l, r *operand) (datum.Datum, error) {
 	return c.call.on(env, a, b)
 }
 
-// convert evaluates an expression over a *CaseTest that stands for the value.
+// evalWithCaseValue evaluates e with v as the value of its *CaseTest placeholder.
 func convert(env *Env, e Expr, v datum.Datum) (datum.Datum, error) {
 	if _, same := e.(*CaseTest); same {
 		return v, nil
@@ -131,7 +133,7 @@ func convert(env *Env, e Expr, v datum.Datum) (datum.Datum, error) {
 	return v, err
 }
 
-// within is the highest volatility of a node's comparisons and operands.
+// maxVolatility returns the highest volatility among a node's comparisons and operands.
 func within(comparisons []*comparison, operands []Expr) Volatility {
 	v := Immutable
 	for _, c := range comparisons {

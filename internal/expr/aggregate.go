@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Aggregate is a call of an aggregate function. NewAggregate makes it.
+// Aggregate is a call of an aggregate function. Create one with NewAggregate.
 type Aggregate struct {
 	Fn   *AggregateFunction
 	Args []Expr
@@ -27,35 +27,35 @@ type AggregateOrder struct {
 	NullsFirst bool
 }
 
-// AggregateFunction is one aggregate for one list of argument types.
+// AggregateFunction is one overload of an aggregate function.
 type AggregateFunction struct {
-	// ID is the number by which it is stored: its oid in PostgreSQL 15.
+	// ID is the function's OID in PostgreSQL 15. It identifies the function in encoded expressions.
 	ID     uint32
 	Name   string
 	Args   []datum.Type
 	Result datum.Type
 
-	partial string // the types of the partial state; "" where there is none
-	ordered bool   // it is an ordered-set aggregate
+	partial string // types of the partial state; "" if there is no partial state
+	ordered bool   // true for an ordered-set aggregate
 	start   func(env *Env, a *Aggregate) Accumulator
 }
 
-// Accumulator gathers the rows of one group. It belongs to one goroutine.
+// Accumulator computes an aggregate over the rows of one GROUP BY group. It is not safe for concurrent use.
 type Accumulator interface {
-	// Add takes the values of Aggregate.Inputs for one row that the filter chose. An aggregate that has
-	// a partial state keeps clones of them (datum.Datum.Clone).
+	// Add adds one row that passed the filter. args holds the values of Aggregate.Inputs. An aggregate that has a
+	// partial state clones the values that it retains (datum.Datum.Clone).
 	Add(args []datum.Datum) error
-	// AppendPartial appends the state as PartialWidth values.
+	// AppendPartial appends the partial state, which consists of PartialWidth values, to dst.
 	AppendPartial(dst []datum.Datum) []datum.Datum
-	// Merge takes the state that another accumulator's AppendPartial gave.
+	// Merge adds a partial state that another accumulator's AppendPartial produced.
 	Merge(partial []datum.Datum) error
 	// Final returns the aggregate's value.
 	Final() (datum.Datum, error)
-	// Size is about the number of bytes held, for those who bound memory.
+	// Size returns the approximate memory use of the accumulator in bytes.
 	Size() int
 }
 
-// IsAggregate reports whether a function of that name is an aggregate.
+// IsAggregate reports whether name is the name of an aggregate function.
 func IsAggregate(name string) bool {
 	for i := range aggregateTable {
 		if aggregateTable[i].name == name {
@@ -65,7 +65,7 @@ func IsAggregate(name string) bool {
 	return false
 }
 
-// NewAggregate calls an aggregate function; star is count(*). Errors as those of
+// NewAggregate builds a call of an aggregate function. star is true for count(*). It fails with the same errors as
 // NewFunction.
 func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct bool, orderBy []AggregateOrder) (*Aggregate, error) {
 	types := make([]datum.Type, len(args))
@@ -94,7 +94,7 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 		}
 		for i, arg := range args {
 			if (distinct || fills(arg.Type(), a.Args[i].Type())) && Equal(arg, o.Expr) {
-				o.Expr = a.Args[i] // DISTINCT wants the same
+				o.Expr = a.Args[i] // DISTINCT requires the sort key to equal the argument
 			}
 		}
 		a.OrderBy = append(a.OrderBy, o)
@@ -102,7 +102,7 @@ func NewAggregate(name string, star bool, args []Expr, filter Expr, distinct boo
 	return a, a.check()
 }
 
-// check refuses what PostgreSQL refuses of DISTINCT and ORDER BY.
+// check rejects the uses of DISTINCT and ORDER BY that PostgreSQL rejects.
 func (a *Aggregate) check() error {
 	if !a.Distinct {
 		return nil
@@ -128,14 +128,14 @@ func (a *Aggregate) check() error {
 	return nil
 }
 
-// OrderedSet reports whether it is an ordered-set aggregate, whose Args are the same for all rows of
-// a group.
+// OrderedSet reports whether a is an ordered-set aggregate. The Args of an ordered-set aggregate have the same
+// values for all rows of a group.
 func (a *Aggregate) OrderedSet() bool { return a.Fn.ordered }
 
-// Ordered reports whether it takes its rows in an order: New returns an *Ordered then.
+// Ordered reports whether the aggregate must sort its input rows. If so, New returns an *OrderedAccumulator.
 func (a *Aggregate) Ordered() bool { return a.Distinct || len(a.OrderBy) > 0 }
 
-// CountsRows reports whether it is count(*) of all rows.
+// CountsRows reports whether the aggregate is count(*) without a filter.
 func (a *Aggregate) CountsRows() bool {
 	return a.Fn.Name == "count" && len(a.Args) == 0 && a.Filter == nil
 }
@@ -143,8 +143,8 @@ func (a *Aggregate) CountsRows() bool {
 // Type returns the type of the result.
 func (a *Aggregate) Type() datum.Type { return a.Typ }
 
-// PartialWidth is the number of values of a partial state; 0 where the aggregate
-// cannot be merged from partial states, so that one reader must see all rows.
+// PartialWidth returns the number of values in a partial state. It returns 0 if the aggregate cannot be merged from
+// partial states, in which case a single accumulator must see all rows.
 func (a *Aggregate) PartialWidth() int {
 	if a.Ordered() || a.Fn.partial == "" {
 		return 0
@@ -160,8 +160,8 @@ func (a *Aggregate) PartialTypes() []datum.Type {
 	return partialTypes(a)
 }
 
-// Inputs returns the expressions whose values Accumulator.Add takes: the
-// arguments, then the keys of ORDER BY.
+// Inputs returns the expressions whose values are passed to Accumulator.Add: the arguments, followed by the ORDER
+// BY keys.
 func (a *Aggregate) Inputs() []Expr {
 	list := append([]Expr(nil), a.Args...)
 	for _, o := range a.OrderBy {
@@ -170,8 +170,8 @@ func (a *Aggregate) Inputs() []Expr {
 	return list
 }
 
-// New starts an accumulator, for an empty group. It spends from env, and asks it for
-// memory, which Size counts from then on.
+// New returns an empty accumulator. The accumulator charges its work to env and reserves memory from env. Size
+// includes the reserved memory from then on.
 func (a *Aggregate) New(env *Env) Accumulator {
 	if a.Ordered() {
 		return newOrdered(env, a)
@@ -179,8 +179,8 @@ func (a *Aggregate) New(env *Env) Accumulator {
 	return a.Fn.start(env, a)
 }
 
-// Step evaluates filter and arguments for one row and adds it. buf is used for
-// the values and returned to be used again.
+// Step evaluates the filter and the inputs for the current row and adds the row to acc. buf is scratch space for
+// the values, and is returned for reuse.
 func (a *Aggregate) Step(acc Accumulator, env *Env, buf []datum.Datum) ([]datum.Datum, error) {
 	if a.Filter != nil {
 		ok, _, err := EvalBool(a.Filter, env)
@@ -222,7 +222,8 @@ func (a *Aggregate) Exprs() []Expr {
 	return list
 }
 
-// WithExprs returns the aggregate over other expressions, in the order of Exprs.
+// WithExprs returns a copy of the aggregate with its expressions replaced by list, which must be in the order of
+// Exprs.
 func (a *Aggregate) WithExprs(list []Expr) *Aggregate {
 	b := *a
 	b.Args = append([]Expr(nil), list[:len(a.Args)]...)
@@ -237,7 +238,7 @@ func (a *Aggregate) WithExprs(list []Expr) *Aggregate {
 	return &b
 }
 
-// AppendAggregate appends the encoding of an aggregate. Where ctx has ended, what it returns means nothing.
+// AppendAggregate appends the encoding of an aggregate to dst. If ctx is done, the result is invalid.
 func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 	dst = binary.AppendUvarint(dst, uint64(a.Fn.ID))
 	dst = appendBool(appendType(dst, a.Typ), a.Distinct)
@@ -253,7 +254,7 @@ func AppendAggregate(ctx context.Context, dst []byte, a *Aggregate) []byte {
 	return AppendWithin(ctx, dst, a.Filter)
 }
 
-// DecodeAggregate is the inverse of AppendAggregate; it returns what follows.
+// DecodeAggregate is the inverse of AppendAggregate. It also returns the bytes that follow the encoding.
 func DecodeAggregate(ctx context.Context, b []byte) (*Aggregate, []byte, error) {
 	r := &reader{b: b, ctx: ctx}
 	id := r.uint()
@@ -293,7 +294,7 @@ func (a *Aggregate) checkDecoded(c candidate, fn *AggregateFunction) error {
 	return checkArgs(c, a.Args)
 }
 
-// FormatAggregate writes an aggregate as SQL.
+// FormatAggregate returns the SQL text of an aggregate call.
 func FormatAggregate(a *Aggregate) string {
 	p := &printer{}
 	p.put(QuoteIdent(a.Fn.Name), "(", when(a.Distinct, "DISTINCT "))

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// fold is an aggregate whose state is one value: the first, then step of the
-// state and the next. NULLs are left out.
+// reduceAgg is an accumulator whose state is a single value. The first input becomes the state, and step combines
+// the state with each later input. NULLs are ignored.
 type fold struct {
 	state datum.Datum
 	step  func(state, v datum.Datum) (datum.Datum, error)
@@ -38,12 +38,12 @@ func (f *fold) Final() (datum.Datum, error) { return f.state, nil }
 
 func (f *fold) Size() int { return 64 + int(f.state.MemoryBytes()) }
 
-// extreme is max where sign is 1, and min where it is -1.
+// minMaxAgg computes max if sign is 1, and min if sign is -1.
 type extreme struct {
 	fold
 	env  *Env
 	sign int
-	told int64 // bytes of the largest state that memory was asked for: each takes the place of the last one
+	told int64 // memory reserved for the largest state so far; each state replaces the last
 }
 
 func startMax(env *Env, _ *Aggregate) Accumulator { return &extreme{env: env, sign: 1} }
@@ -57,7 +57,7 @@ func (x *extreme) Merge(p []datum.Datum) error {
 		return nil
 	}
 	if more := datum.TupleBytes(p[:1]) - x.told; more > smallValue {
-		if err := x.env.Copies(2, more); err != nil { // the state, and what is sent of it
+		if err := x.env.Copies(2, more); err != nil { // one copy for the state, one for sending it
 			return err
 		}
 		x.told += more
@@ -81,10 +81,10 @@ func startBits(f func(a, b int64) int64) func(*Env, *Aggregate) Accumulator {
 	}
 }
 
-// sumInt is the sum of integers whose sum is a bigint.
+// sumInt computes sum for the integer types whose sum is a bigint.
 type sumInt struct {
 	sum  int64
-	some bool // there was a value
+	some bool // true after the first non-NULL input
 }
 
 func startSumInt(*Env, *Aggregate) Accumulator { return &sumInt{} }
@@ -120,7 +120,7 @@ func (s *sumInt) Size() int { return 16 }
 
 func startSumInterval(*Env, *Aggregate) Accumulator { return &fold{step: intervalAdd} }
 
-// count counts rows, or those whose argument is not NULL.
+// countAgg counts all rows, or the rows whose argument is not NULL.
 type count struct {
 	n   int64
 	all bool
@@ -149,7 +149,7 @@ func (c *count) Merge(p []datum.Datum) error {
 func (c *count) Final() (datum.Datum, error) { return datum.NewInt(c.n), nil }
 func (c *count) Size() int                   { return 16 }
 
-// sumFloat is the sum of floats.
+// sumFloat computes the sum of floats.
 type sumFloat struct {
 	fold
 	single bool
@@ -166,10 +166,10 @@ func (s *sumFloat) Final() (datum.Datum, error) {
 	return s.state, nil
 }
 
-// sumNumeric is the sum of bigints or numerics; small ones are added without big numbers.
+// sumNumeric computes the sum of bigints or numerics. It adds small values with int64 arithmetic.
 type sumNumeric struct {
-	n     int64 // of values
-	small int64 // with scale digits behind the point: what is not in big yet
+	n     int64 // number of input values
+	small int64 // part of the sum not yet added to big, in units of 10^-scale
 	scale int
 	big   apd.Decimal
 }
@@ -202,7 +202,7 @@ func (s *sumNumeric) add(v datum.Datum) error {
 	return err
 }
 
-// flush adds small to big.
+// flush adds s.small to s.big.
 func (s *sumNumeric) flush() error {
 	if s.small == 0 && s.scale == 0 {
 		return nil
@@ -224,7 +224,7 @@ func (s *sumNumeric) addDecimal(d *apd.Decimal) error {
 	return nil
 }
 
-// total is the sum so far.
+// total returns the sum so far.
 func (s *sumNumeric) total() (datum.Datum, error) {
 	if s.big.IsZero() && s.big.Exponent == 0 {
 		return datum.NewSmallNumeric(s.small, s.scale), nil
@@ -259,7 +259,7 @@ func (s *sumNumeric) Final() (datum.Datum, error) {
 
 func (s *sumNumeric) Size() int { return 96 }
 
-// avgNumeric is the average of integers or numerics.
+// avgNumeric computes the average of integers or numerics.
 type avgNumeric struct{ sumNumeric }
 
 func startAvgNumeric(*Env, *Aggregate) Accumulator { return &avgNumeric{} }
@@ -288,7 +288,7 @@ func (s *avgNumeric) Final() (datum.Datum, error) {
 	return numericDiv(v, datum.NewNumeric(apd.New(s.n, 0)))
 }
 
-// avgInterval is the average of intervals.
+// avgInterval computes the average of intervals.
 type avgInterval struct {
 	n   int64
 	sum datum.Datum
@@ -332,7 +332,7 @@ func (s *avgInterval) Final() (datum.Datum, error) {
 
 func (s *avgInterval) Size() int { return 64 }
 
-// stringAgg joins texts or byteas.
+// stringAgg implements string_agg for text and bytea.
 type stringAgg struct {
 	w     writer
 	some  bool
@@ -380,13 +380,13 @@ func noPartial() error {
 	return pgerror.New(pgerror.InternalError, "the aggregate has no partial state")
 }
 
-// arrayAgg gathers values, NULLs too.
+// arrayAgg implements array_agg. It includes NULL inputs.
 type arrayAgg struct {
 	env  *Env
 	elem datum.Type
 	list []datum.Datum
 	size int
-	told int // of size, when memory was last asked for
+	told int // value of size when memory was last reserved
 }
 
 func startArrayAgg(env *Env, a *Aggregate) Accumulator {
@@ -424,7 +424,7 @@ func (s *arrayAgg) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
 func (s *arrayAgg) Merge([]datum.Datum) error                     { return noPartial() }
 func (s *arrayAgg) Size() int                                     { return 64 + s.size }
 
-// arraysAgg makes an array of arrays that have the same dimensions.
+// nestedArrayAgg implements array_agg for array inputs, which must all have the same dimensions.
 type arraysAgg struct {
 	arrayAgg
 	typ datum.Type
@@ -445,7 +445,7 @@ func (s *arraysAgg) Add(args []datum.Datum) error {
 	return s.arrayAgg.Add(args)
 }
 
-// accumulates refuses an array that cannot be in one array with the first one.
+// checkAccumulable returns an error if v cannot be combined with first into a multidimensional array.
 func accumulates(first, v datum.Datum) error {
 	a := v.Array()
 	switch {

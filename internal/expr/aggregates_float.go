@@ -7,10 +7,10 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// moments is average, variance and deviation of floats by the Youngs-Cramer
-// recurrence that PostgreSQL uses: n, the sum, and the sum of squared differences.
-// These are kept to twice the precision, so that the result does not hang on which partition
-// has which rows, nor on which of them answers first.
+// floatVarianceAgg computes the average, variance and standard deviation of floats with the Youngs-Cramer
+// algorithm, as PostgreSQL does. The state is the count, the sum, and the sum of squared differences from the mean.
+// The sums use double-double precision, so that the result depends neither on how the rows are distributed over
+// partitions nor on the order in which the partitions answer.
 type moments struct {
 	n        float64
 	sum, sxx twofold
@@ -99,7 +99,7 @@ func (s *moments) Size() int { return 64 }
 
 func isFinite(x float64) bool { return !math.IsInf(x, 0) && !math.IsNaN(x) }
 
-// total is a+b, which may be infinite or no number.
+// sumOrNonFinite returns a+b, which may be infinite or NaN.
 func total(a, b twofold) twofold {
 	if s := a.hi + b.hi; !isFinite(s) {
 		return twofold{s, 0}
@@ -107,10 +107,10 @@ func total(a, b twofold) twofold {
 	return a.plus(b)
 }
 
-// squared is d*d*factor/n, which may be infinite or no number.
+// squared returns d*d*factor/n, which may be infinite or NaN.
 func squared(d twofold, factor, n float64) twofold { return product(d, d, factor, n) }
 
-// product is a*b*factor/n, which may be infinite or no number.
+// product returns a*b*factor/n, which may be infinite or NaN.
 func product(a, b twofold, factor, n float64) twofold {
 	if v := a.hi * b.hi * factor / n; !isFinite(v) {
 		return twofold{v, 0}

@@ -6,15 +6,15 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// pairs is correlation, covariance and linear regression, by the same recurrence as moments and to
-// the same precision. The first argument is Y, the second X.
+// regressionAgg computes correlation, covariance and linear regression with the same algorithm and precision as
+// floatVarianceAgg. The first argument is Y and the second is X.
 type pairs struct {
 	n                     float64
 	sx, sxx, sy, syy, sxy twofold
 	name                  string
 }
 
-// pairsPartial are the types of its partial state.
+// regressionPartial lists the types of regressionAgg's partial state.
 const pairsPartial = "int8,float8,float8,float8,float8,float8,float8,float8,float8,float8,float8"
 
 func startPairs(_ *Env, a *Aggregate) Accumulator { return &pairs{name: a.Fn.Name} }
@@ -30,7 +30,7 @@ func (s *pairs) Add(args []datum.Datum) error {
 	if s.n == 1 {
 		return s.check(sx, x, sy, y)
 	}
-	away := func(v float64, sum twofold) twofold { // how far it is from the mean, n times
+	away := func(v float64, sum twofold) twofold { // n times the distance of v from the mean
 		if !isFinite(v*s.n) || !isFinite(sum.hi) {
 			return twofold{v*s.n - sum.hi, 0}
 		}
@@ -40,14 +40,16 @@ func (s *pairs) Add(args []datum.Datum) error {
 	return s.check(sx, x, sy, y)
 }
 
-// spread adds to the sums of squares and products.
+// addDeviations adds the deviations dx and dy to the sums of squares and products.
 func (s *pairs) spread(dx, dy twofold, factor, n float64) {
 	s.sxx = total(s.sxx, product(dx, dx, factor, n))
 	s.syy = total(s.syy, product(dy, dy, factor, n))
 	s.sxy = total(s.sxy, product(dx, dy, factor, n))
 }
 
-// check refuses what has grown beyond all numbers without being given such, now or in the sums so far. The spread of such is no number.
+// check returns an overflow error if a sum became infinite although the inputs x and y and the previous sums sx and
+// sy were finite. If an input or a previous sum was not finite, check sets the affected sums of squares and
+// products to NaN.
 func (s *pairs) check(sx, x, sy, y float64) error {
 	if !isFinite(sx) || !isFinite(x) {
 		s.sxx, s.sxy = twofold{math.NaN(), 0}, twofold{math.NaN(), 0}
@@ -124,7 +126,7 @@ func (s *pairs) Final() (datum.Datum, error) {
 		v = syy
 	case "regr_sxy":
 		v = sxy
-	default: // the line through the points
+	default: // aggregates that describe the regression line
 		return s.line()
 	}
 	return datum.NewFloat(v), nil

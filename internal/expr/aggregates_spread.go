@@ -8,12 +8,12 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// spread is the variance family over integers and numerics, by exact sums.
+// exactVarianceAgg computes the variance and standard deviation of integers and numerics from exact sums.
 type spread struct {
 	env              *Env
 	n                int64
 	sum, squares     num
-	odd              bool // NaN or infinity was seen
+	odd              bool // true if an input was NaN or infinite
 	population, root bool
 }
 
@@ -53,7 +53,7 @@ func plus(a, b num) num {
 }
 
 func (s *spread) AppendPartial(dst []datum.Datum) []datum.Datum {
-	sum, _ := s.sum.datum() // NULL: too large for a numeric
+	sum, _ := s.sum.datum() // NULL if the sum is too large for a numeric
 	squares, _ := s.squares.datum()
 	if s.odd {
 		sum = numericNaN()
@@ -78,7 +78,7 @@ func (s *spread) Merge(p []datum.Datum) error {
 	return nil
 }
 
-// Final computes (n*squares - sum^2) / (n*n or n*(n-1)) in PostgreSQL's scale.
+// Final computes (n*squares - sum^2) / (n*n or n*(n-1)) with the same result scale as PostgreSQL.
 func (s *spread) Final() (datum.Datum, error) {
 	if s.n == 0 || s.n == 1 && !s.population {
 		return datum.Datum{}, nil

@@ -9,18 +9,18 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// In is Left [NOT] IN (list): Eq compares, element by element. All are of the
-// types that Eq takes.
+// In is Left [NOT] IN (List). Eq compares Left with each element. All operands already have the types that Eq
+// expects.
 type In struct {
 	Left Expr
 	List []Expr
 	Eq   *Overload
 	Not  bool
 
-	all []Expr // Left and List
+	all []Expr // Left followed by List
 	ext extent
 	eq  *Call
-	set *constSet // of List, where that is possible
+	set *constSet // set of the values in List; nil if a set cannot be used
 }
 
 // AnyAll is Left op ANY (array), or ALL.
@@ -31,7 +31,7 @@ type AnyAll struct {
 	All         bool
 	ext         extent
 	call        *Call
-	search      bool // the array's set can answer
+	search      bool // true if a lookup in a set of the array's elements gives the result
 }
 
 // ArrayExpr is ARRAY[...].
@@ -41,8 +41,8 @@ type ArrayExpr struct {
 	ext   extent
 }
 
-// NewIn makes Left [NOT] IN (list). Where the elements have no common type with
-// Left it becomes a disjunction of comparisons, as in PostgreSQL. It ends with ctx.
+// NewIn builds left [NOT] IN (list). If left and the elements have no common type, the result is an OR of
+// comparisons, as in PostgreSQL. NewIn fails if ctx is done.
 func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) {
 	if len(list) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "an IN list must not be empty")
@@ -65,7 +65,7 @@ func NewIn(ctx context.Context, left Expr, list []Expr, not bool) (Expr, error) 
 		return newInCommon(ctx, left, list, t, not)
 	}
 	terms := make([]Expr, len(list))
-	typed := map[datum.Type]Expr{} // a literal on the left is read once for each type that it meets
+	typed := map[datum.Type]Expr{} // a literal on the left is parsed once per element type
 	for i, e := range list {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -121,7 +121,7 @@ func newInCommon(ctx context.Context, left Expr, list []Expr, t datum.Type, not 
 	return makeIn(ctx, fn, all, not)
 }
 
-// makeIn keeps all, which is the left side and the list.
+// makeIn builds an In node from all, which holds the left operand followed by the list. The node retains all.
 func makeIn(stop Interrupter, eq *Overload, all []Expr, not bool) (Expr, error) {
 	left, list := all[0], all[1:]
 	e := &In{Left: left, List: list, Eq: eq, Not: not, all: all, set: newConstSet(stop, left.Type(), list)}
@@ -135,7 +135,7 @@ func makeIn(stop Interrupter, eq *Overload, all []Expr, not bool) (Expr, error) 
 	return e, err
 }
 
-// NewAnyAll makes Left op ANY (array), or ALL.
+// NewAnyAll builds left op ANY (array), or left op ALL (array) if all is true.
 func NewAnyAll(left Expr, op string, array Expr, all bool) (Expr, error) {
 	if k := RowKey(left); k != nil && op == "=" && array.Type().Is(datum.TIDArray) {
 		values, err := RowValue(array, k.Type())
@@ -183,8 +183,7 @@ func makeAnyAll(fn *Overload, op string, left, array Expr, all bool) (Expr, erro
 	return &AnyAll{Left: left, Array: array, Fn: fn, Op: op, All: all, ext: d, call: call, search: search}, nil
 }
 
-// NewArray makes ARRAY[...]. Without elements it is of unknown type, which a
-// cast must decide.
+// NewArray builds ARRAY[...]. An array without elements has an unknown type, which a cast must supply.
 func NewArray(stop Interrupter, elems ...Expr) (Expr, error) {
 	if len(elems) == 0 {
 		return &ArrayExpr{Typ: datum.Unknown, ext: leafExtent}, nil
@@ -194,7 +193,7 @@ func NewArray(stop Interrupter, elems ...Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.IsArray() { // ARRAY[ARRAY[...], ...] has one dimension more
+	if t.IsArray() { // ARRAY[ARRAY[...], ...] adds a dimension
 		return makeArray(stop, list, base(t))
 	}
 	at, ok := t.Array()
@@ -204,7 +203,8 @@ func NewArray(stop Interrupter, elems ...Expr) (Expr, error) {
 	return makeArray(stop, list, at)
 }
 
-// NewArrayOf makes ARRAY[...] of an array type. All elements are of the type of its elements, or arrays of its own.
+// NewArrayOf builds ARRAY[...] of the array type t. The elements must all have t's element type, or all have type
+// t.
 func NewArrayOf(stop Interrupter, t datum.Type, elems ...Expr) (Expr, error) {
 	return makeArray(stop, elems, t.WithMod(-1))
 }
@@ -226,7 +226,7 @@ func (*AnyAll) Type() datum.Type { return datum.Bool }
 // Type returns the array's type.
 func (e *ArrayExpr) Type() datum.Type { return e.Typ }
 
-// Eval is NULL where no element is equal and a NULL is among them.
+// Eval returns NULL if no element matches and one of the operands is NULL.
 func (e *In) Eval(env *Env) (datum.Datum, error) {
 	l, err := e.Left.Eval(env)
 	if err != nil {
@@ -274,7 +274,7 @@ func (e *In) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(e.Not), nil
 }
 
-// Eval applies the operator to the elements until one decides.
+// Eval applies the operator to the elements until the result is known.
 func (e *AnyAll) Eval(env *Env) (datum.Datum, error) {
 	l, err := e.Left.Eval(env)
 	if err != nil {
@@ -327,7 +327,7 @@ func (e *ArrayExpr) Eval(env *Env) (datum.Datum, error) {
 	return env.array(e.Typ, list, len(list) > 0 && e.Elems[0].Type().IsArray())
 }
 
-// array makes an array of type t from its elements, or from arrays of the same type.
+// array builds an array of type t from list. If nested is true, list holds arrays of type t instead of elements.
 func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum, error) {
 	elem, _ := t.Elem()
 	var v datum.Datum
@@ -346,7 +346,7 @@ func (e *Env) array(t datum.Type, list []datum.Datum, nested bool) (datum.Datum,
 	return v, err
 }
 
-// Gather makes an array of type t from the values that rows have, as ARRAY(SELECT ...) does.
+// BuildArray builds an array of type t from one value per row, as ARRAY(SELECT ...) does.
 func (e *Env) Gather(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 	nested := slices.ContainsFunc(list, func(d datum.Datum) bool { return d.Kind() == datum.KindArray })
 	for i := 0; nested && i < len(list); i++ {
@@ -357,7 +357,7 @@ func (e *Env) Gather(t datum.Type, list []datum.Datum) (datum.Datum, error) {
 	return e.array(t, list, nested)
 }
 
-// stacked makes an array of arrays that have the same dimensions.
+// stackArrays builds a multidimensional array from arrays that all have the same dimensions.
 func (e *Env) stacked(elem datum.Type, list []datum.Datum) (datum.Datum, error) {
 	bad := func() error {
 		return pgerror.New(pgerror.ArraySubscriptError, "multidimensional arrays must have array expressions with matching dimensions")

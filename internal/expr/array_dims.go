@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// arrayCat is array || array: of arrays with as many dimensions, or of an array and one
-// that can be its element.
+// arrayCat implements array || array. The operands must have the same number of dimensions, or one must have the
+// shape of an element of the other.
 func arrayCat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	switch {
 	case a[0].IsNull():
@@ -41,7 +41,7 @@ func joinDims(x, y []datum.Dim) ([]datum.Dim, bool) {
 	case 0:
 		more = y[0].Len
 		y = y[1:]
-	case -1: // x is an element
+	case -1: // x has the shape of an element of y
 		x, y = y, x
 	case 1:
 	default:
@@ -55,7 +55,7 @@ func joinDims(x, y []datum.Dim) ([]datum.Dim, bool) {
 	return dims, true
 }
 
-// trimArray is trim_array(array, n): without the last n of the first dimension.
+// trimArray implements trim_array(array, n), which removes the last n entries of the first dimension.
 func trimArray(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	first := datum.Dim{Lower: 1}
 	if dims := a[0].Array().Dims; len(dims) > 0 {
@@ -69,7 +69,7 @@ func trimArray(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return slice(env, a[0], elem, []datum.Datum{{}, datum.NewInt(int64(first.Lower) + int64(first.Len) - 1 - n)})
 }
 
-// arrayFill is array_fill(value, lengths, lower bounds).
+// arrayFill implements array_fill(value, lengths, lower bounds).
 func arrayFill(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[1].IsNull() || len(a) > 2 && a[2].IsNull() {
 		return datum.Datum{}, pgerror.New(pgerror.NullValueNotAllowed, "dimension array or low bound array cannot be null")
@@ -115,7 +115,7 @@ func arrayFill(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArrayDims(elem, dims, list), nil
 }
 
-// errSubscripts is the refusal of an array of other dimensions than a function takes.
+// errSubscripts returns the error for an array that has the wrong number of dimensions for a function.
 func errSubscripts() error {
 	return pgerror.New(pgerror.ArraySubscriptError, "wrong number of array subscripts")
 }

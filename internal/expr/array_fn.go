@@ -11,8 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// oneDim returns an array's elements; an error for arrays of several dimensions.
-// NULL has none.
+// oneDim returns the elements of an array, or nil for NULL. It fails if the array has more than one dimension.
 func oneDim(d datum.Datum) ([]datum.Datum, error) {
 	a := d.Array()
 	if a == nil {
@@ -24,7 +23,7 @@ func oneDim(d datum.Datum) ([]datum.Datum, error) {
 	return a.Elems, nil
 }
 
-// lower is the index of the first element.
+// lowerBound returns the index of an array's first element.
 func lowerBound(d datum.Datum) int32 {
 	if a := d.Array(); a != nil && len(a.Dims) > 0 {
 		return a.Dims[0].Lower
@@ -32,18 +31,18 @@ func lowerBound(d datum.Datum) int32 {
 	return 1
 }
 
-// maxElements bounds the arrays that functions make.
+// maxElements is the maximum number of elements in an array that a function builds.
 const maxElements = datum.MaxElements
 
-// elementWork is what it costs to compare an element, beside its size.
+// elementWork is the work charged for comparing one element, in addition to its size.
 const elementWork = 8
 
 func arrayTooLarge() error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "array size exceeds the maximum allowed (%d)", MaxValueBytes)
 }
 
-// checkArray refuses an array whose elements are too large together: each of them counts,
-// also where they share their memory, because what is made of the array does not.
+// checkArray fails if the total size of an array's elements is too large. Elements that share memory are each
+// counted in full, because values derived from the array do not share it.
 func (e *Env) checkArray(v *datum.Datum) error {
 	elems := v.Array().Elems
 	size := 0
@@ -67,7 +66,7 @@ func (e *Env) checkArray(v *datum.Datum) error {
 
 func tooManyElements() error { return datum.CheckElements(maxElements + 1) }
 
-// likeArray makes an array with the lower bound of another.
+// arrayWithLowerBound builds a one-dimensional array of type t whose first index is lower.
 func likeArray(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, error) {
 	if len(elems) > maxElements {
 		return datum.Datum{}, tooManyElements()
@@ -79,7 +78,7 @@ func likeArray(t datum.Type, lower int32, elems []datum.Datum) (datum.Datum, err
 	return datum.NewArrayDims(elem, []datum.Dim{{Len: int32(len(elems)), Lower: lower}}, elems), nil
 }
 
-// elements makes a list of n elements, before it is filled.
+// allocElements returns an empty slice with capacity for n elements. It reserves the memory and charges the work.
 func (e *Env) elements(n int) ([]datum.Datum, error) {
 	if n > maxElements {
 		return nil, tooManyElements()
@@ -94,7 +93,8 @@ func (e *Env) elements(n int) ([]datum.Datum, error) {
 	return list, e.Spend(int64(n) * 8)
 }
 
-// copyElements is copy in pieces. It stops early where evaluation has to end: the next Spend says why.
+// copyElements is like the built-in copy, but works in pieces. It stops early if evaluation must end, and the next
+// call of Spend returns the error.
 func (e *Env) copyElements(dst, src []datum.Datum) int {
 	const piece = 4096
 	n := min(len(dst), len(src))
@@ -104,7 +104,7 @@ func (e *Env) copyElements(dst, src []datum.Datum) int {
 	return n
 }
 
-// appendElements is copyElements to the end of a list that has the room.
+// appendElements appends more to list using copyElements. list must have enough capacity.
 func (e *Env) appendElements(list, more []datum.Datum) []datum.Datum {
 	return list[:len(list)+e.copyElements(list[len(list):cap(list)], more)]
 }
@@ -201,7 +201,8 @@ func arrayPosition(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.Datum{}, nil
 }
 
-// widthBucketArray counts the thresholds, which are in order, that a value reaches.
+// widthBucketArray implements width_bucket(value, thresholds). It returns the number of thresholds that are less
+// than or equal to the value. The thresholds must be sorted.
 func widthBucketArray(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	list := a[1].Array()
 	if len(list.Dims) > 1 {
@@ -345,7 +346,7 @@ func stringToArray(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, list), nil
 }
 
-// arrayContains is @>: each element of b is one of a's. NULLs are never found.
+// arrayContains implements @>, which is true if every element of b is an element of a. NULL elements never match.
 func arrayContains(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	elems := b.Array().Elems
 	has, err := env.finder(a.Array().Elems, len(elems))
@@ -362,8 +363,9 @@ func arrayOverlap(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	})), err
 }
 
-// finder returns a function that tells whether a list has a value, which is not
-// NULL, for about so many calls: a long list is sorted for them.
+// membershipTest returns a function that reports whether list contains a value. NULL never matches. calls is the
+// expected number of lookups. If both the list and the number of lookups are large, the function searches a sorted
+// copy of the list.
 func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, error) {
 	if len(list) < 16 || calls < 16 {
 		return func(x datum.Datum) bool {
@@ -380,7 +382,7 @@ func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, err
 	}
 	sorted, err := e.elements(len(list))
 	if err == nil {
-		err = e.reserve(int64(len(list)) * datum.SlotBytes) // the room that sorting takes
+		err = e.reserve(int64(len(list)) * datum.SlotBytes) // temporary memory for sorting
 	}
 	if err == nil {
 		sorted = e.appendElements(sorted, list)
@@ -395,8 +397,8 @@ func (e *Env) finder(list []datum.Datum, calls int) (func(datum.Datum) bool, err
 	}, err
 }
 
-// optionPart is one column of pg_options_to_table, whose argument has elements like name=value: the texts before
-// the sign, or with value those behind it.
+// optionPart implements one column of pg_options_to_table, whose argument is an array of name=value strings. The
+// function returns the values if value is true, and the names otherwise.
 func optionPart(value bool) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		list, err := env.elements(len(a[0].Array().Elems))

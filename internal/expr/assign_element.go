@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// NewElementAssignment is an array or jsonb with another element: what UPDATE ... SET column[index] = value stores.
-// The value is of the element's type already.
+// NewElementAssignment builds the value that UPDATE ... SET column[index] = value stores: the array or jsonb whole
+// with one element replaced. value must already have the element type.
 func NewElementAssignment(whole, value Expr, indexes []Expr) (Expr, error) {
 	name, of := "array_assigned", datum.Int4
 	if whole.Type() == datum.JSONB {
@@ -39,7 +39,8 @@ func arraySubscript(format string, args ...any) *pgerror.Error {
 	return pgerror.New("2202E", format, args...)
 }
 
-// arrayAssigned sets an element. An array of one dimension grows, with NULL between.
+// arrayAssigned returns a copy of an array with one element replaced. A one-dimensional array is extended if
+// necessary, and the gap is filled with NULLs.
 func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[2].IsNull() {
 		return datum.Datum{}, nil
@@ -99,7 +100,7 @@ func arrayAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArrayDims(elem, dims, changed), nil
 }
 
-// jsonbAssigned sets the value at a path, and makes what is missing on the way there.
+// jsonbAssigned sets the value at a path, creating any missing objects and arrays along the path.
 func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[2].IsNull() {
 		return datum.Datum{}, nil
@@ -109,7 +110,7 @@ func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		value = a[1].Text()
 	}
 	if len(path) > datum.MaxJSONDepth {
-		return datum.Datum{}, pgerror.New("54001", "a JSON value may be nested %d levels deep", datum.MaxJSONDepth)
+		return datum.Datum{}, pgerror.New("54001", "JSON value cannot be nested more than %d levels deep", datum.MaxJSONDepth)
 	}
 	for _, x := range path {
 		if x.IsNull() {
@@ -129,7 +130,8 @@ func jsonbAssigned(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return w.result()
 }
 
-// missing writes what a path of which nothing is there leads to.
+// writeMissingPath writes nested objects and arrays for a path that does not exist yet, with value at the end of
+// the path.
 func (w *jsonWriter) missing(path []datum.Datum, value string) error {
 	if len(path) == 0 {
 		w.write(value)
@@ -154,7 +156,8 @@ func (w *jsonWriter) missing(path []datum.Datum, value string) error {
 	return err
 }
 
-// gap writes the elements between the last one of an array and one that is set, and what is before that.
+// padWithNulls writes n null elements to fill the gap between the end of an array and the element being assigned.
+// It also writes the separator before that element.
 func (w *jsonWriter) gap(n int64) error {
 	if n > maxElements {
 		return tooManyElements()

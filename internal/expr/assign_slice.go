@@ -6,14 +6,14 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// noBound stands for a bound of a slice that was left out: it is the array's.
+// noBound marks an omitted slice bound, which defaults to the array's own bound.
 const noBound = math.MinInt64
 
-// NewSliceAssignment is an array with other elements within bounds: what UPDATE ... SET column[from:to] = array stores.
-// The bounds are as in Slice.
+// NewSliceAssignment builds the value that UPDATE ... SET column[from:to] = array stores: whole with the elements
+// within the bounds replaced by those of part. bounds has the same layout as Slice.Bounds.
 func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
 	if whole.Type() == datum.JSONB {
-		return NewSlice(whole) // says that it has none
+		return NewSlice(whole) // returns the error that jsonb does not support slices
 	}
 	bounds, err := arrayIndexes(bounds)
 	if err != nil {
@@ -36,10 +36,11 @@ func NewSliceAssignment(whole, part Expr, bounds []Expr) (Expr, error) {
 	return NewFunction("slice_assigned", whole, part, list)
 }
 
-// span is the part of a dimension that is set: from the first place, counted from 0, to before the last.
+// dimRange is the zero-based range [first, last) that is assigned in one dimension.
 type span struct{ first, last int64 }
 
-// sliceAssigned sets the elements within bounds, in their order. An array of one dimension grows, with NULL between.
+// sliceAssigned returns a copy of an array in which the elements within the bounds are replaced, in order, by the
+// source elements. A one-dimensional array is extended if necessary, and gaps are filled with NULLs.
 func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	elem, _ := c.Typ.Elem()
 	whole := a[0]
@@ -88,7 +89,7 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 			return datum.Datum{}, arraySubscript("source array too small")
 		}
 	}
-	before, after := int64(0), int64(0) // elements that an array of one dimension gets
+	before, after := int64(0), int64(0) // elements added at each end of a one-dimensional array
 	if len(dims) == 1 {
 		before, after = max(-spans[0].first, 0), max(spans[0].last-int64(len(elems)), 0)
 	}
@@ -109,7 +110,8 @@ func sliceAssigned(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return v, env.checkArray(&v)
 }
 
-// setWithin sets the elements within the spans of several dimensions, and returns what is left of source.
+// setWithin copies elements from source into the given ranges of a multidimensional array. It returns the unused
+// remainder of source.
 func (e *Env) setWithin(elems []datum.Datum, dims []datum.Dim, spans []span, source []datum.Datum) []datum.Datum {
 	if len(dims) == 1 {
 		return source[e.copyElements(elems[spans[0].first:spans[0].last], source):]
@@ -121,7 +123,7 @@ func (e *Env) setWithin(elems []datum.Datum, dims []datum.Dim, spans []span, sou
 	return source
 }
 
-// newSlice is what an array without elements becomes.
+// newSlice returns the result of assigning a slice to an empty array.
 func newSlice(env *Env, elem datum.Type, bounds, source []datum.Datum) (datum.Datum, error) {
 	dims, size := make([]datum.Dim, len(bounds)/2), int64(1)
 	for i := range dims {

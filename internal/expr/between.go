@@ -4,22 +4,22 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Between is Arg [NOT] BETWEEN [SYMMETRIC] Low AND High with operands that are not written
-// again; see copyable. Others become AND and OR of comparisons.
+// Between is Arg [NOT] BETWEEN [SYMMETRIC] Low AND High, for operands that are too large to duplicate (see
+// copyable). With small operands, NewBetween builds an AND or OR of comparisons instead.
 type Between struct {
 	Arg, Low, High Expr
 	Not, Symmetric bool
 
 	ext        extent
-	volatility Volatility // of all that is in it
-	volatile   [3]bool    // which operands are
-	sides      [2]side    // the second one is for SYMMETRIC
+	volatility Volatility // highest volatility of the operands and comparisons
+	volatile   [3]bool    // whether Arg, Low and High are volatile
+	sides      [2]side    // sides[1] is used only for SYMMETRIC
 }
 
-// side is Arg >= one bound AND Arg <= the other.
+// rangeComparison holds the two comparisons of "Arg >= one bound AND Arg <= the other bound".
 type side struct{ above, below *comparison }
 
-// NewBetween makes x [NOT] BETWEEN [SYMMETRIC] low AND high.
+// NewBetween builds x [NOT] BETWEEN [SYMMETRIC] low AND high.
 func NewBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	if copyable(x) && (!symmetric || copyable(low) && copyable(high)) {
 		return expandBetween(x, low, high, not, symmetric)
@@ -33,7 +33,7 @@ func NewBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	return makeBetween(x, low, high, not, symmetric)
 }
 
-// expandBetween writes the comparisons out, as PostgreSQL does.
+// expandBetween expands BETWEEN into comparisons, as PostgreSQL does.
 func expandBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	above, below, within, either := ">=", "<=", NewAnd, NewOr
 	if not {
@@ -61,7 +61,7 @@ func expandBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	return either(one, two)
 }
 
-// makeBetween finds the comparisons by the types of the operands.
+// makeBetween builds a Between node and resolves its comparisons from the operand types.
 func makeBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 	e := &Between{Arg: x, Low: low, High: high, Not: not, Symmetric: symmetric}
 	var all []*comparison
@@ -91,7 +91,7 @@ func makeBetween(x, low, high Expr, not, symmetric bool) (Expr, error) {
 // Type returns boolean.
 func (*Between) Type() datum.Type { return datum.Bool }
 
-// Eval stops where AND and OR over the comparisons would.
+// Eval short-circuits in the same way as the equivalent AND and OR of comparisons.
 func (e *Between) Eval(env *Env) (datum.Datum, error) {
 	defer env.resume(env.waiting)
 	x := operand{expr: e.Arg, volatile: e.volatile[0]}
@@ -136,7 +136,7 @@ func (e *Between) appendHead(dst []byte) []byte {
 }
 
 func (e *Between) format(p *printer) {
-	if p.definition && !e.Symmetric { // PostgreSQL keeps it as two comparisons
+	if p.definition && !e.Symmetric { // PostgreSQL stores BETWEEN as two comparisons
 		low, high, between := " >= ", " <= ", " AND "
 		if e.Not {
 			low, high, between = " < ", " > ", " OR "

@@ -144,7 +144,7 @@ func TestHideSession(t *testing.T) {
 		{"random() < 0.5", "(random() < '0.5'::double precision)", ""},
 		{"clock_timestamp() > ts", "($1 > ts)", "clock_timestamp()"},
 		{"age(ts)", "age($1, ts)", "(CURRENT_DATE)::timestamp with time zone"},
-		{"nextval('s') = n", "ERROR 0A000 function nextval(text) in a place where it is evaluated for each row is not supported", ""},
+		{"nextval('s') = n", "ERROR 0A000 function nextval(text) in an expression that is evaluated for each row is not supported", ""},
 	} {
 		e, err := parse(c.sql, cols, NewParamTypes(nil))
 		if err != nil {

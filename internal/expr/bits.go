@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// bitFunctions is the functions of bit strings, with the oids, types and properties that PostgreSQL 15
-// gives them (pg_proc). What does the same with the digits as with bytes is bytea's.
+// bitFunctions returns the bit string functions, with their OIDs, types and properties from PostgreSQL 15's
+// pg_proc. A bit string is stored with one byte per digit, so several functions reuse the bytea implementation.
 func bitFunctions() []fun {
 	return []fun{
 		{6162, "bit_count", "bit", "int8", "", fn1(bitsSet)},
@@ -53,7 +53,8 @@ func bitFunctions() []fun {
 	}
 }
 
-// bitsOfInt is the lowest n bits of a number in two's complement; one bit where n is not given.
+// bitsOfInt returns the lowest n bits of v in two's complement. It returns one bit if the type specifies no length
+// (n < 1).
 func bitsOfInt(env *Env, v int64, n int) (datum.Datum, error) {
 	n = max(n, 1)
 	w := writer{env: env}
@@ -65,7 +66,7 @@ func bitsOfInt(env *Env, v int64, n int) (datum.Datum, error) {
 	return w.bytes()
 }
 
-// intOfBits reads up to size bits as a number in two's complement.
+// intOfBits returns a cast that reads up to size bits as a two's complement integer.
 func intOfBits(size int) castFunction {
 	return func(_ *Env, v datum.Datum) (datum.Datum, error) {
 		s := v.ByteString()
@@ -84,7 +85,7 @@ func bitsSet(v datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(strings.Count(v.ByteString(), "1"))), nil
 }
 
-// bitwise are the operations on two digits.
+// bitwise maps operator names to operations on the digits '0' and '1'.
 var bitwise = map[string]func(a, b byte) byte{
 	"AND": func(a, b byte) byte { return a & b },
 	"OR":  func(a, b byte) byte { return a | b },
@@ -101,7 +102,7 @@ func bitsBitwise(name string) costly2 {
 	}
 }
 
-// combineBits applies an operation to the digits of two bit strings of one length.
+// combineBits applies op to the corresponding digits of two bit strings of equal length.
 func (e *Env) combineBits(a, b string, op func(a, b byte) byte) (datum.Datum, error) {
 	v, err := e.mapText(a, 4, func(piece string) string {
 		out := []byte(piece)
@@ -114,7 +115,7 @@ func (e *Env) combineBits(a, b string, op func(a, b byte) byte) (datum.Datum, er
 	return datum.NewByteString(v.Text()), err
 }
 
-// startBitStrings is bit_and and its like over bit strings.
+// startBitStrings returns the accumulator constructor for bit_and, bit_or or bit_xor over bit strings.
 func startBitStrings(name string) func(*Env, *Aggregate) Accumulator {
 	return func(env *Env, _ *Aggregate) Accumulator {
 		op := bitsBitwise(name)
@@ -126,7 +127,7 @@ func bitsNot(env *Env, a datum.Datum) (datum.Datum, error) {
 	return env.combineBits(a.ByteString(), a.ByteString(), func(a, _ byte) byte { return a ^ '0' ^ '1' })
 }
 
-// bitsShift moves bits to the left, or, for n below 0, to the right. Zeros come in.
+// bitsShift shifts a bit string left by n, or right if n is negative, and fills with zeros.
 func bitsShift(env *Env, a datum.Datum, n int64) (datum.Datum, error) {
 	s, w := a.ByteString(), writer{env: env}
 	size := int64(len(s))

@@ -8,19 +8,19 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// boundedOperators are the operators whose cost is bounded by the sizes of their arguments, and whose
-// result is no larger than these: each of a line between values of its types. Commands that compute
-// nothing else are evaluated when the log is applied: on every replica, at every start, where nobody can
-// cancel them.
+// boundedOperators lists the operators whose cost and result size are bounded by the sizes of their arguments. In
+// each line, every operator is allowed for any combination of the types. A command that uses only these operators
+// is evaluated when its log entry is applied. That happens on every replica and again on replay at startup, and it
+// cannot be cancelled.
 //
-// What these operators give is therefore FROZEN: replicas of two versions, and a replica that reads an old
-// log, must get equal results. testdata/frozen.txt holds them to it. Where a result has to be corrected, the
-// operator leaves this list one release before. Nothing belongs here that needs more than arithmetic
-// (time zones, letters, patterns).
+// The results of these operators are therefore FROZEN: replicas that run different versions, and a replica that
+// replays an old log, must compute the same results. testdata/frozen.txt enforces this. To correct a result, remove
+// the operator from this list one release earlier. Do not add operators that need more than arithmetic, such as
+// time zones, case mapping or pattern matching.
 var boundedOperators = [...]struct{ operators, types string }{
 	{"= <> < <= > >= + - * / % @ & | # ~ << >>", "int2 int4 int8"},
 	{"= <> < <= > >= + - * / @", "float4 float8"},
-	{"= <> < <= > >= + - * @", "numeric"}, // but see endless
+	{"= <> < <= > >= + - * @", "numeric"}, // but see mayBeHugeNumeric
 	{"= <> < <= > >= + -", "date timestamp time interval int4"},
 	{"= <> < <= > >= -", "timestamptz"},
 	{"= <> < <= > >=", "bool"},
@@ -36,15 +36,15 @@ var boundedOperators = [...]struct{ operators, types string }{
 	{"= <> < <= > >=", "varbit"},
 }
 
-// boundedCasts are the casts for which the same holds, beside those that leave the value as it is or
-// fit it to a modifier: from, to.
+// boundedCasts lists, as {from, to}, the casts that follow the same rules as boundedOperators. Casts that leave the
+// value unchanged or only apply a type modifier are also bounded, and are not listed.
 var boundedCasts = [...][2]string{
 	{"int2", "int4"}, {"int2", "int8"}, {"int4", "int8"}, {"int4", "int2"}, {"int8", "int2"}, {"int8", "int4"},
 	{"int2", "numeric"}, {"int4", "numeric"}, {"int8", "numeric"}, {"int2", "float8"}, {"int4", "float8"}, {"int8", "float8"},
 	{"float4", "float8"}, {"date", "timestamp"},
 }
 
-// bounded is what the two lists say, for look-up.
+// boundedOperations is the lookup form of boundedOperators and boundedCasts.
 type bounded struct {
 	functions map[uint32]bool
 	casts     map[castKey]bool
@@ -71,9 +71,10 @@ var boundedTables = sync.OnceValue(func() bounded {
 	return b
 })
 
-// Bounded reports whether what an expression costs has a bound that is known before it is
-// evaluated. It must not be evaluated in the log otherwise. nodes is that cost, as so many nodes over integers; it
-// decides only what is proposed, so it may change.
+// BoundedCost reports whether the cost of an expression has a bound that is known before evaluation. If ok is
+// false, the expression must not be evaluated when a log entry is applied. nodes is the bound, measured in
+// expression nodes that operate on integers. The estimate affects only which commands are proposed, so it may
+// change between versions.
 func Bounded(e Expr) (nodes int, ok bool) {
 	if e == nil {
 		return 0, true
@@ -83,20 +84,23 @@ func Bounded(e Expr) (nodes int, ok bool) {
 }
 
 const (
-	// ParamDigits bounds the digits of the numeric parameters that Bounded reckons with; see Digits.
+	// ParamDigits is the maximum number of digits that BoundedCost assumes for a numeric parameter. See Digits.
 	ParamDigits = 150
-	// squareDigits is the square of a numeric's digits for which it costs as much as one more node.
+	// squareDigits scales the quadratic cost of numeric arithmetic: an operation on d digits costs as much as
+	// d*d/squareDigits additional nodes.
 	squareDigits = 10000
-	// longNodes is what it costs to compare two values of which neither has a known length.
+	// longNodes is the cost, in nodes, of comparing two values whose lengths are both unknown.
 	longNodes = 32
-	// integerDigits are those of a bigint.
+	// integerDigits is the maximum number of digits in a bigint.
 	integerDigits = 19
-	// mostNodes and mostDigits are more than anybody allows: nothing overflows.
+	// maxCostNodes and maxCostDigits cap the estimates to prevent overflow. They exceed every limit that a caller
+	// applies.
 	mostNodes  = 1 << 30
 	mostDigits = 1 << 18
 )
 
-// boundedCost is Bounded, with the digits that the value can have if it is a numeric.
+// costAndDigits implements BoundedCost. If the expression is a numeric, it also returns the maximum number of
+// digits of the value.
 func boundedCost(e Expr) (nodes, digits int, ok bool) {
 	if !boundedNode(e) {
 		return 1, 0, false
@@ -136,7 +140,7 @@ func boundedCost(e Expr) (nodes, digits int, ok bool) {
 	return min(nodes, mostNodes), min(max(digits, integerDigits), mostDigits), true
 }
 
-// Digits is about how many digits a numeric has when it is written out; 0 for other values.
+// Digits returns the approximate number of digits in the text form of a numeric, or 0 for other values.
 func Digits(d *datum.Datum) int {
 	if d.Kind() != datum.KindNumeric {
 		return 0
@@ -174,7 +178,7 @@ func boundedNode(e Expr) bool {
 		return boundedCall(e.Fn, e.children())
 	case *Cast:
 		switch {
-		case e.Typ.OID == datum.Char.OID, e.Typ.OID == datum.Bit.OID, endless(e.Arg): // it may be filled up to a length
+		case e.Typ.OID == datum.Char.OID, e.Typ.OID == datum.Bit.OID, endless(e.Arg): // char(n) and bit(n) may pad the value to n
 			return false
 		case e.relabel || e.conv.how == byRelabel:
 			return true
@@ -184,7 +188,7 @@ func boundedNode(e Expr) bool {
 	return false
 }
 
-// boundedComparison is boundedCall of a comparison that casts its operands itself.
+// boundedComparison is boundedCall for a comparison, which includes the casts of its operands.
 func boundedComparison(c *comparison, operands []Expr) bool {
 	if c == nil {
 		return true
@@ -203,8 +207,8 @@ func boundedCall(fn *Overload, args []Expr) bool {
 	return fn != nil && boundedTables().functions[fn.ID]
 }
 
-// endless reports whether an expression may give a number of a hundred thousand digits: one
-// of them is enough to make a sum slow.
+// mayBeHugeNumeric reports whether an expression may return a numeric with about 100,000 digits. One operand of
+// that size makes even an addition slow.
 func endless(e Expr) bool {
 	if e.Type().OID != datum.Numeric.OID {
 		return false
@@ -223,5 +227,5 @@ func endless(e Expr) bool {
 	return false
 }
 
-// Weight is about how many bytes a value has, as what Bounded says is meant.
+// Weight returns the approximate size of a value in bytes, for use together with the estimate of BoundedCost.
 func Weight(d *datum.Datum) int { return int(weight(d)) }

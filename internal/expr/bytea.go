@@ -37,7 +37,7 @@ func unknownEncoding(name string) error {
 	return pgerror.New(pgerror.InvalidParameterValue, "unrecognized encoding: %q", name)
 }
 
-// encode writes a bytea as a text.
+// encode implements encode(bytea, format).
 func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 	s := a.ByteString()
 	w := writer{env: env}
@@ -47,7 +47,7 @@ func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 		w.encoded(s, pieceBytes, func(piece string) string { return hex.EncodeToString([]byte(piece)) })
 	case "base64":
 		first := true
-		w.encoded(s, 57, func(piece string) string { // a line has 76 characters
+		w.encoded(s, 57, func(piece string) string { // 57 bytes make one line of 76 characters
 			line := base64.StdEncoding.EncodeToString([]byte(piece))
 			if !first {
 				return "\n" + line
@@ -63,7 +63,7 @@ func encode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 	return w.text()
 }
 
-// encoded writes what f makes of each so many bytes.
+// encoded splits s into pieces of each bytes and writes f(piece) for every piece.
 func (w *writer) encoded(s string, each int, f func(piece string) string) {
 	for s != "" && w.err == nil {
 		n := min(each, len(s))
@@ -88,7 +88,7 @@ func escapeBytes(s string) string {
 	return b.String()
 }
 
-// decode reads what encode writes.
+// decode implements decode(text, format), the inverse of encode.
 func decode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 	switch foldName(format.Text()) {
 	case "hex":
@@ -103,7 +103,8 @@ func decode(env *Env, a, format datum.Datum) (datum.Datum, error) {
 
 func blank(c rune) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }
 
-// digits writes the characters of a code without white space; bad is the first that is none.
+// digits writes s without its white space. It returns the first character for which ok is false, or 0 if there is
+// none.
 func (w *writer) digits(s string, ok func(r rune) bool) (bad rune) {
 	w.escaped(s, func(piece string) string {
 		return strings.Map(func(r rune) rune {
@@ -148,7 +149,7 @@ func decodeBase64(env *Env, s string) (datum.Datum, error) {
 	var err error
 	code := w.string()
 	out := writer{env: env, err: w.err}
-	ended := false // by the padding
+	ended := false // true after the padding has been read
 	out.encoded(code, pieceBytes, func(piece string) string {
 		b, failed := base64.StdEncoding.DecodeString(piece)
 		if failed != nil || ended {
@@ -233,7 +234,7 @@ func getByte(a, n datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(s[n.Int()])), nil
 }
 
-// withByte is a bytea with another byte at one place.
+// withByte returns a copy of the bytea s with the byte at index at replaced by b.
 func (e *Env) withByte(s string, at int64, b byte) (datum.Datum, error) {
 	out, err := e.concat(s[:at], string([]byte{b}), s[at+1:])
 	return datum.NewByteString(out), err

@@ -9,17 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Volatility says when a function's result may change.
+// Volatility classifies when a function's result may change.
 type Volatility uint8
 
-// The volatilities, as PostgreSQL has them.
+// The volatility categories, as in PostgreSQL.
 const (
-	Immutable Volatility = iota // by its arguments alone
-	Stable                      // by its arguments and the session's settings
-	Volatile                    // with every call
+	Immutable Volatility = iota // the result depends only on the arguments
+	Stable                      // the result also depends on session settings
+	Volatile                    // the result may change with every call
 )
 
-// String returns PostgreSQL's word for it.
+// String returns PostgreSQL's name for the volatility.
 func (v Volatility) String() string {
 	switch v {
 	case Immutable:
@@ -30,41 +30,41 @@ func (v Volatility) String() string {
 	return "volatile"
 }
 
-// Overload is one function for one list of argument types. It is what stands
-// behind operators and casts too.
+// Overload is a function with one particular list of argument types. Operators and casts are also implemented by
+// overloads.
 type Overload struct {
-	// ID is the number by which it is stored: the oid that the function has in
-	// PostgreSQL 15.
+	// ID is the function's OID in PostgreSQL 15. It identifies the function in encoded expressions.
 	ID   uint32
 	Name string
-	// Args are the declared types; polymorphic ones (anyelement, ...) among them.
+	// Args holds the declared argument types, which may be polymorphic (anyelement, ...).
 	Args []datum.Type
-	// Variadic says that the last of Args stands for any number of its elements.
+	// Variadic is true if the last of Args accepts any number of arguments of its element type.
 	Variadic   bool
 	Result     datum.Type
 	Volatility Volatility
-	// Strict says that the result is NULL where an argument is.
+	// Strict is true if the result is NULL whenever an argument is NULL.
 	Strict bool
-	// Session says that only Env.Session can answer it; see HideSession.
+	// Session is true if evaluating the function requires Env.Session. See ParameterizeSession.
 	Session bool
-	// Supported is false for functions that PostgreSQL has and ssmr does not:
-	// they are known so that they can be refused by name.
+	// Supported is false for PostgreSQL functions that ssmr does not implement. They are listed so that a call
+	// fails with "not supported" instead of "does not exist".
 	Supported bool
 
-	impl any // fn1, fn2, fn3, costly1, costly2, costly3, fnx or opcode
+	impl any // an fn1, fn2, fn3, meteredFn1, meteredFn2, meteredFn3, generalFn or opcode
 }
 
-// The shapes of implementations. Strict functions never see NULL.
+// The signatures of function implementations. Strict functions never receive NULL arguments.
 type (
 	fn1 func(a datum.Datum) (datum.Datum, error)
 	fn2 func(a, b datum.Datum) (datum.Datum, error)
 	fn3 func(a, b, c datum.Datum) (datum.Datum, error)
-	// Functions whose cost is not about the size of their arguments and result, or that
-	// go through long values, are costly ones: they spend what they do as they do it.
+	// Metered functions charge their work to env as they do it. A function must be metered if its cost is not
+	// proportional to the size of its arguments and result, or if it iterates over large values.
 	costly1 func(env *Env, a datum.Datum) (datum.Datum, error)
 	costly2 func(env *Env, a, b datum.Datum) (datum.Datum, error)
 	costly3 func(env *Env, a, b, c datum.Datum) (datum.Datum, error)
-	// fnx gets the call for the types of its arguments. It must not keep args.
+	// generalFn takes any number of arguments. It receives the Call so that it can inspect the argument types. It
+	// must not retain args.
 	fnx func(env *Env, c *Call, args []datum.Datum) (datum.Datum, error)
 )
 
@@ -72,7 +72,7 @@ type (
 type Call struct {
 	Fn   *Overload
 	Args []Expr
-	Typ  datum.Type // the result's type, resolved
+	Typ  datum.Type // resolved result type
 	Op   string     // the operator as written; empty for a function call
 
 	ext      extent
@@ -82,10 +82,10 @@ type Call struct {
 	f2       fn2
 	f3       fn3
 	fx       fnx
-	compiled atomic.Pointer[pattern] // of the pattern that the call saw last
+	compiled atomic.Pointer[pattern] // most recently used pattern; see cachedPattern
 }
 
-// newCall makes a call over arguments that have the right types already.
+// newCall builds a call whose arguments already have the right types.
 func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error) {
 	d, err := below(args...)
 	if err != nil {
@@ -118,7 +118,7 @@ func newCall(fn *Overload, args []Expr, typ datum.Type, op string) (*Call, error
 // Type returns the result's type.
 func (c *Call) Type() datum.Type { return c.Typ }
 
-// Eval evaluates the arguments, all of them, and then the function.
+// Eval evaluates all arguments and then calls the function.
 func (c *Call) Eval(env *Env) (datum.Datum, error) {
 	switch c.op {
 	case opFn1:
@@ -204,8 +204,8 @@ func (c *Call) compareInts(env *Env) (isTrue, isNull bool, err error) {
 	return compareInt(c.op, a.Int(), b.Int()), false, nil
 }
 
-// fetch evaluates an operand; values of rows, parameters and constants are not
-// copied into buf but pointed at.
+// fetch evaluates an operand. For columns, parameters and constants it returns a pointer to the existing value. It
+// stores other results in buf.
 func fetch(e Expr, env *Env, buf *datum.Datum) (*datum.Datum, error) {
 	switch e := e.(type) {
 	case *Column:
@@ -228,7 +228,8 @@ func fetch(e Expr, env *Env, buf *datum.Datum) (*datum.Datum, error) {
 	return buf, err
 }
 
-// EvalTo is Eval into the place where the value is wanted. It is faster for columns: a value is too wide for registers.
+// EvalTo evaluates e and stores the result in *to. It is faster than Eval for columns, because a Datum is too large
+// to be returned in registers.
 func EvalTo(to *datum.Datum, e Expr, env *Env) error {
 	v, err := fetch(e, env, to)
 	if v != to {
@@ -253,8 +254,8 @@ func (c *Call) eval3(env *Env) (datum.Datum, error) {
 	return result, err
 }
 
-// evalMany keeps the arguments on the environment's stack, so that calls of any
-// arity take no memory once it has grown.
+// evalGeneral evaluates a call of a generalFn. It keeps the arguments on env's stack, so calls do not allocate once
+// the stack has grown.
 func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 	base := len(env.stack)
 	defer env.pop(base, env.waiting)
@@ -272,7 +273,7 @@ func (c *Call) evalMany(env *Env) (datum.Datum, error) {
 	return v, err
 }
 
-// many calls a function of the environment, and takes what that has cost.
+// callGeneral calls a generalFn with evaluated arguments and charges the work to env.
 func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 	units := int64(callWork)
 	for i := range args {
@@ -286,7 +287,7 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 	}
 	v, err := c.fx(env, c, args)
 	if err != nil {
-		if ended := env.Spend(1); ended != nil { // the error may come from that
+		if ended := env.Spend(1); ended != nil { // an interrupt or the work limit may have caused err
 			err = ended
 		}
 		return datum.Datum{}, err
@@ -299,10 +300,12 @@ func (c *Call) many(env *Env, args []datum.Datum) (datum.Datum, error) {
 	return v, env.Spend(1 + weight(&v))
 }
 
-// asideWork is the weight of a number of some 27,000 digits. From there on one division takes milliseconds.
+// backgroundWork is the weight of a numeric with about 27,000 digits. Above this size a single division takes
+// milliseconds, so calls use runInBackground.
 const asideWork = 1 << 18
 
-// maySetAside reports whether a call can be left to itself: its arguments are numbers, which share no memory with a row.
+// canRunInBackground reports whether a call can run in the background and be abandoned on an interrupt. All
+// arguments must be numbers, because numbers share no memory with the row.
 func (e *Env) maySetAside(args ...datum.Datum) bool {
 	for i := range args {
 		if k := args[i].Kind(); k != datum.KindNumeric && k != datum.KindInt {
@@ -312,7 +315,8 @@ func (e *Env) maySetAside(args ...datum.Datum) bool {
 	return e.Interrupt != nil && !e.limited
 }
 
-// aside calls a function of long numbers, whose arithmetic cannot be interrupted, by turns.Aside.
+// runInBackground calls a function of very large numbers through turns.Aside, because the arithmetic cannot be
+// interrupted.
 func (c *Call) aside(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
 	wanted, drop := context.WithCancel(context.Background())
 	defer drop()
@@ -328,8 +332,8 @@ func (c *Call) aside(env *Env, numbers ...datum.Datum) (datum.Datum, error) {
 	})
 }
 
-// pairCall makes the call that compares or combines values of two types where
-// no Call stands in the tree: in IN, ANY, NULLIF and their like.
+// pairCall builds a Call of the binary function fn for operands of types l and r. It is used by nodes that apply an
+// operator but have no Call child, such as IN, ANY and NULLIF.
 func pairCall(fn *Overload, l, r datum.Type) *Call {
 	c, err := newCall(fn, []Expr{newCaseTest(l), newCaseTest(r)}, fn.Result, "")
 	if err != nil {
@@ -338,7 +342,7 @@ func pairCall(fn *Overload, l, r datum.Type) *Call {
 	return c
 }
 
-// on applies a call of two arguments to values.
+// applyTo applies a two-argument call to already evaluated values.
 func (c *Call) on(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	if c.strict && (a.IsNull() || b.IsNull()) {
 		return datum.Datum{}, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// castFunctions are the functions behind castTable, by "from to".
+// castFunctions holds the implementations of the casts in castTable. The key is "from to".
 var castFunctions = map[string]castFunction{
 	"bool int4": boolInt, "bool text": boolText, "bool varchar": boolText, "bool bpchar": boolText,
 	"int4 bool": intBool, "int4 oid": signedToOID, "oid int4": oidToSigned,
@@ -43,8 +43,8 @@ var castFunctions = map[string]castFunction{
 	"cidr text": networkText, "cidr varchar": networkText, "cidr bpchar": networkText,
 }
 
-// castFunctionOf finds the function of a cast. regclass and its like are cast as oid is, but for their
-// names.
+// castFunctionOf returns the implementation of a cast. OID alias types such as regclass use the casts of oid,
+// except that a cast from a string looks up the name.
 func castFunctionOf(from, to string) castFunction {
 	f, t := tableType(from), tableType(to)
 	if t.IsOIDAlias() && f.IsString() {
@@ -59,7 +59,7 @@ func castFunctionOf(from, to string) castFunction {
 	return castFunctions[from+" "+to]
 }
 
-// through is one conversion, and then another.
+// chainCasts returns a cast that applies two casts in sequence.
 func through(first, then castFunction) castFunction {
 	return func(env *Env, v datum.Datum) (datum.Datum, error) {
 		v, err := first(env, v)
@@ -140,7 +140,8 @@ func floatNumeric(single bool) castFunction {
 	return func(_ *Env, v datum.Datum) (datum.Datum, error) { return floatToNumeric(v.Float(), single), nil }
 }
 
-// floatToNumeric keeps 6 digits of a real and 15 of a double precision.
+// floatToNumeric converts a float to a numeric, keeping 6 significant digits of a real and 15 of a double
+// precision.
 func floatToNumeric(f float64, single bool) datum.Datum {
 	switch {
 	case math.IsNaN(f):
@@ -204,7 +205,7 @@ func outOfRangeText(env *Env, v datum.Datum, typ string) error {
 	return pgerror.New(pgerror.NumericValueOutOfRange, "%q is out of range for type %s", text, typ)
 }
 
-// maxName is the length of a name in bytes.
+// maxName is the maximum length of a value of type name, in bytes.
 const maxName = 63
 
 func toName(_ *Env, v datum.Datum) (datum.Datum, error) {
@@ -215,7 +216,7 @@ func toName(_ *Env, v datum.Datum) (datum.Datum, error) {
 	return datum.NewText(s), nil
 }
 
-// jsonbTo converts a scalar of a jsonb.
+// jsonbTo returns the cast from a jsonb scalar to the named type.
 func jsonbTo(name string) castFunction {
 	return func(env *Env, v datum.Datum) (datum.Datum, error) {
 		j := datum.ViewJSON(v)

@@ -8,19 +8,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// fun is a row of the table of functions, in the words of pg_proc.
+// functionDef defines one overload of a built-in function, like a row of pg_proc.
 type fun struct {
 	id   uint32
 	name string
-	args string // type names, separated by commas; "..." in front of a variadic one
+	args string // comma-separated type names; "..." precedes a variadic type
 	ret  string
-	// flags: i, s, v (volatility); n (not strict); h (only a session can tell);
-	// o (behind operators only).
+	// flags holds one letter per property: i, s or v (immutable, stable or volatile), n (not strict), h (requires
+	// Env.Session) and o (callable only through an operator).
 	flags string
-	impl  any // nil: not supported
+	impl  any // nil if the function is not supported
 }
 
-// tables is what the function, operator and cast tables say, for look-up.
+// builtinRegistry indexes the built-in functions, operators and casts for lookup.
 type tables struct {
 	byID      map[uint32]*Overload
 	byName    map[string][]*Overload
@@ -33,7 +33,7 @@ type operatorKey struct {
 	arity int
 }
 
-// catalog indexes the tables, once.
+// builtins returns the registry, building it on first use.
 var catalog = sync.OnceValue(buildTables)
 
 func buildTables() *tables {
@@ -88,7 +88,8 @@ func (t *tables) addFunction(f *fun) {
 	}
 }
 
-// addOperator reads "op left right function"; left is - for a prefix operator.
+// addOperator adds a line of operatorTable, whose fields are "op left right function". left is - for a prefix
+// operator.
 func (t *tables) addOperator(f []string) {
 	if len(f) != 4 {
 		return
@@ -109,7 +110,8 @@ func (t *tables) addOperator(f []string) {
 	t.operators[key] = append(t.operators[key], c)
 }
 
-// addCast reads "from to context how".
+// addCast adds a line of castTable. The fields are the source type, the target type, and two letters for the
+// context and the method.
 func (t *tables) addCast(f []string) {
 	if len(f) != 3 {
 		return
@@ -133,7 +135,7 @@ func (t *tables) addCast(f []string) {
 	t.casts[castKey{tableType(f[0]).OID, tableType(f[1]).OID}] = e
 }
 
-// tableType finds a type by the name that the tables use.
+// tableType returns the type for a name used in the function, operator and cast tables.
 func tableType(name string) datum.Type {
 	switch name {
 	case "any":
@@ -166,7 +168,7 @@ func tableNumber(s string) (n uint32) {
 	return n
 }
 
-// functionByID finds a stored function.
+// functionByID returns the function that an encoded expression refers to.
 func functionByID(id uint32) (*Overload, error) {
 	if fn := catalog().byID[id]; fn != nil && fn.Supported {
 		return fn, nil

@@ -12,7 +12,7 @@ import (
 
 func no(*Env, *Call, []datum.Datum) (datum.Datum, error) { return datum.NewBool(false), nil }
 
-// numericSizePretty is pg_size_pretty of a numeric that is no bigint.
+// numericSizePretty implements pg_size_pretty(numeric).
 func numericSizePretty(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	n, err := numericInt("bigint")(env, a[0])
 	if err != nil {
@@ -21,12 +21,12 @@ func numericSizePretty(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) 
 	return sizePretty(env, c, []datum.Datum{n})
 }
 
-// sizeUnits are those that pg_size_bytes reads.
+// sizeUnits maps the units that pg_size_bytes accepts to their size in bytes.
 var sizeUnits = map[string]int64{
 	"": 1, "b": 1, "bytes": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40, "pb": 1 << 50,
 }
 
-// maxSizeText bounds the text that pg_size_bytes reads, in bytes.
+// maxSizeText is the maximum length of the argument of pg_size_bytes, in bytes.
 const maxSizeText = 100
 
 func sizeBytes(a datum.Datum) (datum.Datum, error) {

@@ -128,7 +128,7 @@ func TestFailuresAreCharged(t *testing.T) {
 	env := &Env{Params: []datum.Datum{digits(t, 100_000), digits(t, 100_000)}}
 	env.LimitWork(1 << 26)
 	for range 1 << 10 {
-		if _, err = call.Eval(env); strings.Contains(err.Error(), "too much") {
+		if _, err = call.Eval(env); strings.Contains(err.Error(), "exceeds the computation limit") {
 			return
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// citextFunctions is what the extension citext has: the functions of texts that do not look at case.
+// citextFunctions returns the functions of the citext extension, which are case-insensitive versions of text
+// functions.
 func citextFunctions() []fun {
 	return []fun{
 		{90160, "citext_eq", "citext,citext", "bool", "", opEq},
@@ -47,8 +48,8 @@ func citextCompare(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(env.Compare(a[0], a[1]))), nil
 }
 
-// insensitive is a function of regular expressions that does not look at case, unless its flags say c. They are
-// its argument at an index, and may be missing.
+// caseInsensitive wraps a regular expression function so that it ignores case unless its flags contain c. flags is
+// the index of the optional flags argument.
 func insensitive(f fnx, flags int) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s := flagsArg(a, flags)
@@ -59,7 +60,7 @@ func insensitive(f fnx, flags int) fnx {
 	}
 }
 
-// literally is a regular expression that matches nothing but a text.
+// literalRegex returns a regular expression that matches the text v literally.
 func literally(env *Env, v datum.Datum) (datum.Datum, error) {
 	pattern, err := env.concat("***=", v.Text())
 	return datum.NewText(pattern), err
@@ -73,7 +74,8 @@ func citextReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return regexpReplace(env, c, []datum.Datum{a[0], pattern, a[2], datum.NewText("gi")})
 }
 
-// citextPart is split_part, but for numbers of parts that are not there: they are NULL.
+// citextPart implements split_part for citext. Unlike the text version, it returns NULL if the requested part does
+// not exist.
 func citextPart(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	pattern, err := literally(env, a[1])
 	if err != nil {
@@ -114,7 +116,8 @@ func citextTranslate(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 
 func toCIText(_ *Env, v datum.Datum) (datum.Datum, error) { return datum.NewCIText(v.Text()), nil }
 
-// citextExtreme is the greater (1) or the smaller (-1) of two values; of equal ones the first.
+// citextExtreme returns a function that picks the greater (sign 1) or the smaller (sign -1) of two values. If they
+// are equal, it picks the first.
 func citextExtreme(sign int) costly2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		if sign*env.Compare(a, b) < 0 {

@@ -5,29 +5,30 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Context says how a coercion was asked for.
+// CoercionContext is the situation in which a value is converted. It determines which casts are allowed.
 type Context uint8
 
-// The contexts, from the narrowest. They are in stored expressions: append only.
+// The coercion contexts, from the most to the least restrictive. The values are stored in encoded expressions, so
+// add new ones only at the end.
 const (
-	Implicit   Context = iota // by an operator or a function
-	Assignment                // by a column that the value is stored in
-	Explicit                  // by CAST
-	Input                     // by a field of a record: a text is read with the modifier, as COPY does
+	Implicit   Context = iota // argument of an operator or function
+	Assignment                // value stored in a column
+	Explicit                  // CAST or ::
+	Input                     // field of a record; text is parsed with the type modifier, as in COPY
 )
 
-// Cast converts a value to another type, its modifier included.
+// Cast converts a value to another type and applies the type modifier.
 type Cast struct {
 	Arg     Expr
 	Typ     datum.Type
 	Context Context
 	ext     extent
 	conv    conversion
-	// relabel says that the value stays as it is.
+	// relabel is true if the cast leaves the value unchanged.
 	relabel bool
 }
 
-// CanCoerce reports whether Coerce would find a way from one type to another.
+// CanCoerce reports whether Coerce can convert from one type to the other in the given context.
 func CanCoerce(from, to datum.Type, ctx Context) bool {
 	if from == datum.Unknown || from.OID == to.OID {
 		return true
@@ -36,9 +37,9 @@ func CanCoerce(from, to datum.Type, ctx Context) bool {
 	return ok
 }
 
-// Coerce makes an expression have the type, by a cast if need be. It decides the
-// type of untyped literals (parsing them: 22P02 and the like) and parameters.
-// Where there is no way: 42846; who has a better text asks CanCoerce first.
+// Coerce converts an expression to the type to, adding a cast if necessary. Untyped literals and parameters take on
+// the type. Literals are parsed immediately, which may fail with errors such as 22P02. If no cast exists, Coerce
+// fails with 42846. A caller that wants a more specific message should call CanCoerce first.
 func Coerce(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	from := e.Type()
 	if from == datum.Unknown {
@@ -57,8 +58,8 @@ func Coerce(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	return makeCast(e, to, ctx, conv)
 }
 
-// ResolveUnknown decides the type of an untyped literal or parameter that stands where
-// nothing asks for a type, such as in a select list: it is text.
+// ResolveUnknown gives the type text to an untyped literal or parameter. Use it if the context does not require a
+// type, as in a select list.
 func ResolveUnknown(e Expr) (Expr, error) {
 	if e.Type() != datum.Unknown {
 		return e, nil
@@ -66,7 +67,7 @@ func ResolveUnknown(e Expr) (Expr, error) {
 	return Coerce(e, datum.Text, Implicit)
 }
 
-// coerceUnknown decides the type of what has none yet.
+// coerceUnknown gives the type to to an expression of unknown type.
 func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	if to == datum.Unknown {
 		return e, nil
@@ -80,7 +81,7 @@ func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 		return Coerce(p, to, ctx)
 	case *Const:
 		if elem, _ := to.Elem(); ctx == Explicit && to.Mod > pieceBytes/64 && (to.OID == datum.Bit.OID || elem.OID == datum.Bit.OID) {
-			short, err := e.read(base(to), true) // it is evaluation that asks for the memory to fill it up
+			short, err := e.read(base(to), true) // pad at evaluation time, when memory can be reserved
 			if err != nil {
 				return nil, err
 			}
@@ -100,7 +101,7 @@ func coerceUnknown(e Expr, to datum.Type, ctx Context) (Expr, error) {
 	return makeCast(e, to, ctx, conv)
 }
 
-// storedCast finds the conversion of a stored cast again.
+// storedCast rebuilds a decoded or rewritten cast by looking up its conversion again.
 func storedCast(arg Expr, to datum.Type, ctx Context) (Expr, error) {
 	from := arg.Type()
 	if from == datum.Unknown {
@@ -121,7 +122,7 @@ func makeCast(e Expr, to datum.Type, ctx Context, conv conversion) (Expr, error)
 		return nil, err
 	}
 	if k, ok := e.(*Const); ok && ctx == Implicit && k.Typ.IsInteger() && to.IsInteger() {
-		return &Const{Value: k.Value, Typ: to}, nil // by itself an integer only gets wider
+		return &Const{Value: k.Value, Typ: to}, nil // implicit integer casts only widen
 	}
 	c := &Cast{
 		Arg: e, Typ: to, Context: ctx, ext: d, conv: conv,
@@ -160,7 +161,7 @@ func (e *Cast) with(_ Interrupter, c []Expr) (Expr, error) {
 	return storedCast(c[0], e.Typ, e.Context)
 }
 
-// CastValue converts a value that stands outside of an expression.
+// CastValue converts a single value that is not part of an expression.
 func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx Context) (datum.Datum, error) {
 	e, err := Coerce(&Const{Value: v, Typ: from}, to, ctx)
 	if err != nil {
@@ -169,9 +170,9 @@ func CastValue(env *Env, v datum.Datum, from, to datum.Type, ctx Context) (datum
 	return e.Eval(env)
 }
 
-// CommonType is the type to which PostgreSQL brings the branches of what context
-// names: CASE, IN, VALUES, UNION, COALESCE, ARRAY, ... All unknown is text. It
-// fails with 42804.
+// CommonType returns the type to which PostgreSQL converts the branches of a construct such as CASE, IN, VALUES,
+// UNION, COALESCE or ARRAY. context names the construct in error messages. If all types are unknown, the result is
+// text. CommonType fails with 42804 if the types cannot be matched.
 func CommonType(types []datum.Type, context string) (datum.Type, error) {
 	t, a, b := common(types)
 	if a != b {
@@ -186,7 +187,8 @@ func commonType(types []datum.Type) (datum.Type, bool) {
 	return t, a == b
 }
 
-// common returns the common type, or two types a and b that do not go together.
+// findCommonType returns the common type t. If there is none, a and b are two types that cannot be matched;
+// otherwise a equals b.
 func common(types []datum.Type) (t, a, b datum.Type) {
 	t = datum.Unknown
 	same := true
@@ -217,13 +219,13 @@ func common(types []datum.Type) (t, a, b datum.Type) {
 	if t == datum.Unknown {
 		t = datum.Text
 	}
-	if !same && !t.Is(datum.Record) && !t.Is(datum.RecordArray) { // rows keep their fields beside NULL
+	if !same && !t.Is(datum.Record) && !t.Is(datum.RecordArray) { // a row keeps its field types when mixed with NULL
 		t.Mod = -1
 	}
 	return t, a, b
 }
 
-// unify brings expressions to their common type, in place.
+// unify coerces the expressions in list to their common type, in place.
 func unify(stop Interrupter, list []Expr, context string) (datum.Type, error) {
 	types := make([]datum.Type, len(list))
 	for i, e := range list {

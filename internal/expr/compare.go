@@ -2,21 +2,21 @@ package expr
 
 import "github.com/ssmr/ssmr/internal/datum"
 
-// Compare is datum.Compare; it spends what it reads.
+// Compare is like datum.Compare, but charges for the bytes that it reads.
 func (e *Env) Compare(a, b datum.Datum) int {
 	switch a.Kind() {
 	case datum.KindArray, datum.KindRecord, datum.KindJSONB, datum.KindCIText:
 		return datum.CompareLong(a, b, e)
 	case datum.KindText, datum.KindBytes:
 		n := min(weight(&a), weight(&b))
-		if _ = e.Spend(n / 4); n > smallValue { // the next who asks will hear of it
+		if _ = e.Spend(n / 4); n > smallValue { // the next Spend returns the error again
 			return datum.CompareLong(a, b, e)
 		}
 	}
 	return datum.Compare(a, b)
 }
 
-// Equal is datum.Equal; it spends what it reads.
+// Equal is like datum.Equal, but charges for the bytes that it reads.
 func (e *Env) Equal(a, b datum.Datum) bool {
 	switch a.Kind() {
 	case datum.KindArray, datum.KindRecord, datum.KindJSONB, datum.KindCIText:
@@ -31,7 +31,7 @@ func (e *Env) Equal(a, b datum.Datum) bool {
 	return datum.Equal(a, b)
 }
 
-// Hash is datum.Hash; it spends what it reads.
+// Hash is like datum.Hash, but charges for the bytes that it reads.
 func (e *Env) Hash(seed uint64, d datum.Datum) uint64 {
 	size := weight(&d)
 	if _ = e.Spend(size / 4); size > smallValue || d.Kind() == datum.KindJSONB || d.Kind() == datum.KindArray {

@@ -6,21 +6,21 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Case is CASE [Operand] WHEN ... THEN ... ELSE ... END. With an operand, the
-// conditions compare a *CaseTest, which stands for it.
+// Case is CASE [Operand] WHEN ... THEN ... ELSE ... END. If there is an operand, the conditions refer to its value
+// through a *CaseTest.
 type Case struct {
 	Operand Expr // may be nil
 	Whens   []When
 	Else    Expr
 	Typ     datum.Type
-	all     []Expr // its children
+	all     []Expr // all child expressions
 	ext     extent
 }
 
 // When is one branch of a Case.
 type When struct{ Cond, Then Expr }
 
-// CaseTest stands for the value of the innermost Case's operand.
+// CaseTest is a placeholder for the value of the innermost Case's operand.
 type CaseTest struct {
 	Typ  datum.Type
 	kind datum.Kind
@@ -28,14 +28,14 @@ type CaseTest struct {
 
 func newCaseTest(t datum.Type) *CaseTest { return &CaseTest{Typ: t, kind: valueKind(t)} }
 
-// Coalesce is the first of its arguments that is not NULL.
+// Coalesce is COALESCE, which returns its first non-NULL argument.
 type Coalesce struct {
 	Args []Expr
 	Typ  datum.Type
 	ext  extent
 }
 
-// NullIf is NULL if Eq holds between its arguments, else the left one.
+// NullIf is NULLIF, which returns NULL if Left equals Right according to Eq, and Left otherwise.
 type NullIf struct {
 	Left, Right Expr
 	Eq          *Overload
@@ -43,7 +43,7 @@ type NullIf struct {
 	eq          *Call
 }
 
-// MinMax is GREATEST or LEAST; NULLs are left out.
+// MinMax is GREATEST or LEAST. It ignores NULL arguments.
 type MinMax struct {
 	Greatest bool
 	Args     []Expr
@@ -51,13 +51,13 @@ type MinMax struct {
 	ext      extent
 }
 
-// NewCase makes a CASE. With an operand the conditions of whens are the values
-// to compare it with. A nil otherwise means ELSE NULL.
+// NewCase builds a CASE expression. If operand is not nil, the Cond of each When is a value to compare the operand
+// with. If otherwise is nil, the ELSE branch is NULL.
 func NewCase(operand Expr, whens []When, otherwise Expr) (Expr, error) {
 	return NewCaseWithin(context.Background(), operand, whens, otherwise)
 }
 
-// NewCaseWithin is NewCase for what may be long: it ends with ctx.
+// NewCaseInterruptible is like NewCase, but fails if ctx is done. Use it if there may be many branches.
 func NewCaseWithin(ctx context.Context, operand Expr, whens []When, otherwise Expr) (Expr, error) {
 	if otherwise == nil {
 		otherwise = NewNull()
@@ -110,7 +110,7 @@ func makeCase(stop Interrupter, operand Expr, whens []When, otherwise Expr, t da
 	return e, err
 }
 
-// NewCoalesce makes a COALESCE.
+// NewCoalesce builds a COALESCE expression.
 func NewCoalesce(stop Interrupter, args ...Expr) (Expr, error) {
 	list := append([]Expr(nil), args...)
 	t, err := unify(stop, list, "COALESCE")
@@ -124,7 +124,7 @@ func NewCoalesce(stop Interrupter, args ...Expr) (Expr, error) {
 	return &Coalesce{Args: list, Typ: t, ext: d}, nil
 }
 
-// NewNullIf makes a NULLIF.
+// NewNullIf builds a NULLIF expression.
 func NewNullIf(l, r Expr) (Expr, error) {
 	fn, args, err := resolveOperator("=", l, r)
 	if err != nil {
@@ -141,7 +141,7 @@ func makeNullIf(eq *Overload, l, r Expr) (Expr, error) {
 	return &NullIf{Left: l, Right: r, Eq: eq, ext: d, eq: pairCall(eq, l.Type(), r.Type())}, nil
 }
 
-// NewMinMax makes a GREATEST or a LEAST.
+// NewMinMax builds a GREATEST or LEAST expression.
 func NewMinMax(stop Interrupter, greatest bool, args ...Expr) (Expr, error) {
 	name := "LEAST"
 	if greatest {
@@ -171,13 +171,13 @@ func (e *CaseTest) Type() datum.Type { return e.Typ }
 // Type returns the common type of the arguments.
 func (e *Coalesce) Type() datum.Type { return e.Typ }
 
-// Type returns the left argument's type, as Eq takes it.
+// Type returns the type of the left argument after coercion for Eq.
 func (e *NullIf) Type() datum.Type { return e.Left.Type() }
 
 // Type returns the common type of the arguments.
 func (e *MinMax) Type() datum.Type { return e.Typ }
 
-// Eval evaluates the branch that is taken and no other.
+// Eval evaluates the result of the matching branch only.
 func (e *Case) Eval(env *Env) (datum.Datum, error) {
 	if err := env.spendOn(&e.ext); err != nil {
 		return datum.Datum{}, err
@@ -200,7 +200,7 @@ func (e *Case) Eval(env *Env) (datum.Datum, error) {
 	return then.Eval(env)
 }
 
-// chooseBy is choose with the value of the operand.
+// chooseBy calls choose with v as the value of the CASE operand.
 func (e *Case) chooseBy(env *Env, v datum.Datum) (Expr, error) {
 	defer env.resume(env.waiting)
 	if err := env.wait(e.Operand, &v); err != nil {
@@ -229,7 +229,7 @@ func (e *Case) choose(env *Env) (Expr, error) {
 	return e.Else, nil
 }
 
-// Eval returns the operand of the CASE around it.
+// Eval returns the operand of the enclosing CASE.
 func (e *CaseTest) Eval(env *Env) (datum.Datum, error) {
 	if k := env.caseValue.Kind(); k != e.kind && k != datum.KindNull {
 		return datum.Datum{}, wrongKind("the operand of a CASE", env.caseValue, e.Typ)

@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// valueSet finds values in a list by binary search.
+// valueSet is a sorted list of values that supports membership tests by binary search.
 type valueSet struct {
 	values []datum.Datum // ascending, without NULLs
-	null   bool          // the list has one
+	null   bool          // true if the original list contained a NULL
 }
 
-// newValueSet sorts n values.
+// newValueSet builds a set of the values value(0) to value(n-1).
 func newValueSet(env *Env, n int, value func(i int) datum.Datum) (*valueSet, error) {
 	values, err := turns.Grow[datum.Datum](env.Interrupt, nil, n)
 	if err != nil {
@@ -43,21 +43,22 @@ func (s *valueSet) has(d datum.Datum) bool {
 	return ok
 }
 
-// setThreshold is the length of a list from which on a set is worth while.
+// setThreshold is the minimum list length for which building a set pays off.
 const setThreshold = 6
 
-// sameEquality reports whether the operator = of two types is that of datum, which sets go by.
+// sameEquality reports whether the = operator for types a and b agrees with datum.Compare, which valueSet uses.
 func sameEquality(a, b datum.Type) bool { return a.Kind() == b.Kind() && a.Kind() != datum.KindJSON }
 
-// constSet is the set of a list of constants. It is sorted when it is first asked: many a list
-// only names keys.
+// constSet is a valueSet for a list of constants. It is sorted on first use, because many lists only supply keys
+// for a lookup and are never evaluated.
 type constSet struct {
-	list []Expr // of *Const
+	list []Expr // every element is a *Const
 	set  atomic.Pointer[valueSet]
-	mu   sync.Mutex // held by who sorts
+	mu   sync.Mutex // held while sorting
 }
 
-// newConstSet makes the set of a list of constants; nil where there is none, or stop ends that.
+// newConstSet returns the set for a list of constants. It returns nil if a set cannot be used for the list, or if
+// stop interrupts the check.
 func newConstSet(stop Interrupter, left datum.Type, list []Expr) *constSet {
 	if len(list) < setThreshold || !sameEquality(left, left) {
 		return nil
@@ -71,7 +72,8 @@ func newConstSet(stop Interrupter, left datum.Type, list []Expr) *constSet {
 	return &constSet{list: list}
 }
 
-// sorted is the set. Who is interrupted leaves all of the work to the next one.
+// sorted returns the set, building it on first use. If the build is interrupted, the next caller starts from
+// scratch.
 func (s *constSet) sorted(env *Env) (*valueSet, error) {
 	if set := s.set.Load(); set != nil {
 		return set, nil
@@ -88,20 +90,20 @@ func (s *constSet) sorted(env *Env) (*valueSet, error) {
 	return set, err
 }
 
-// arraySet is the set of an array that values were compared with.
+// arraySet caches the valueSet of an array that is used with ANY or ALL.
 type arraySet struct {
-	at    uintptr                   // the array's address, which is a hint
-	array weak.Pointer[datum.Array] // that set is of
-	set   *valueSet                 // nil: the array was met once
-	bytes int64                     // of Env.Cache
+	at    uintptr                   // address of the array; only a hint, since addresses are reused
+	array weak.Pointer[datum.Array] // the array from which set was built
+	set   *valueSet                 // nil if the array has been seen only once
+	bytes int64                     // memory charged to Env.Cache
 }
 
-// keptSets is how many arrays an Env remembers.
+// maxCachedSets is the number of arrays whose sets an Env caches.
 const keptSets = 4
 
-// setOf returns the set of an array that many rows are compared with, which is made when
-// the array is met again; nil where it is not worth while. What a set costs depends on what was
-// evaluated before, so there is none where LimitWork counts.
+// setOf returns the set for an array that many rows are compared with. The set is built the second time the array
+// is seen. setOf returns nil if a set does not pay off. It also returns nil if LimitWork is in effect, because the
+// work charged would then depend on earlier evaluations.
 func (e *Env) setOf(a *datum.Datum) (*valueSet, error) {
 	if len(a.Array().Elems) < setThreshold || e.limited {
 		return nil, nil
@@ -120,7 +122,7 @@ func (e *Env) setOf(a *datum.Datum) (*valueSet, error) {
 	if s.set == nil {
 		return e.makeSet(s, a)
 	}
-	if s.array.Value() != a.Array() { // another one has taken its place
+	if s.array.Value() != a.Array() { // another array has reused the address
 		e.dropSet(s)
 	}
 	return s.set, nil
@@ -131,7 +133,7 @@ func (e *Env) makeSet(s *arraySet, array *datum.Datum) (*valueSet, error) {
 		return nil, err
 	}
 	if e.Cache != nil {
-		bytes := array.MemoryBytes() // the elements outlast the array
+		bytes := array.MemoryBytes() // the set keeps the elements alive longer than the array
 		if err := e.Cache.Add(e.Context(), bytes); err != nil {
 			return nil, err
 		}
@@ -149,7 +151,7 @@ func (e *Env) makeSet(s *arraySet, array *datum.Datum) (*valueSet, error) {
 
 func (e *Env) dropSet(s *arraySet) {
 	if s.bytes > 0 {
-		_ = e.Cache.Add(e.Context(), -s.bytes) // what is given back is not refused
+		_ = e.Cache.Add(e.Context(), -s.bytes) // releasing memory cannot fail
 	}
 	*s = arraySet{at: s.at}
 }

@@ -4,24 +4,24 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// how is the way in which a cast computes its value.
+// castMethod is the way in which a cast computes its result.
 type how uint8
 
 const (
-	byRelabel how = iota // the value stays as it is
+	byRelabel how = iota // the value is unchanged
 	byFunction
-	byText  // through the text of the value
+	byText  // through the value's text form
 	byArray // element by element
 )
 
-// conversion is a way from one type to another.
+// conversion describes how to convert a value from one type to another.
 type conversion struct {
 	how   how
 	from  datum.Type
 	fn    castFunction
-	elem  *conversion // byArray
-	to    datum.Type  // of the elements, byArray
-	input bool        // see Input
+	elem  *conversion // conversion of the elements, for byArray
+	to    datum.Type  // target element type, for byArray
+	input bool        // true in the Input coercion context
 }
 
 // castFunction converts a value that is not NULL.
@@ -36,15 +36,15 @@ type castEntry struct {
 
 type castKey struct{ from, to uint32 }
 
-// fills reports whether values of character(n), or arrays of them, become bpchar, which has no n: they need the blanks
-// that the type has told of.
+// needsPadding reports whether a cast converts character(n) to bpchar without a length, or arrays of those types.
+// The padding blanks are implied by the source type, so the cast must add them to the value.
 func fills(from, to datum.Type) bool {
 	elem, _ := from.Elem()
 	return (from.OID == datum.Char.OID || elem.OID == datum.Char.OID) && from.OID == to.OID && from.Mod >= 0 && to.Mod < 0
 }
 
-// pathway finds the way from one type to another in a context (PostgreSQL's
-// find_coercion_pathway); a change of the modifier alone included.
+// findConversion returns the conversion between two types that is allowed in a context, like PostgreSQL's
+// find_coercion_pathway. It also handles a change of only the type modifier.
 func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
 	c := conversion{from: from, to: to}
 	if from.OID == to.OID {
@@ -67,7 +67,7 @@ func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
 	fe, fromArray := from.Elem()
 	te, toArray := to.Elem()
 	if to.IsVector() {
-		toArray = false // or they would compete with real arrays
+		toArray = false // otherwise vector types would compete with real arrays
 	}
 	if fromArray && toArray {
 		elem, ok := pathway(fe, te, ctx)
@@ -85,13 +85,13 @@ func pathway(from, to datum.Type, ctx Context) (conversion, bool) {
 	return c, ctx >= Explicit && category(from) == 'S' && to.OID != datum.Void.OID && to != datum.Unknown
 }
 
-// apply converts a value that is not NULL and fits it to the target's modifier.
+// apply converts a non-NULL value and applies the target's type modifier.
 func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) {
 	var err error
 	switch c.how {
 	case byFunction:
 		if to.OID == datum.Bit.OID {
-			return bitsOfInt(env, v.Int(), int(to.Mod)) // its last bits, where other casts keep the first
+			return bitsOfInt(env, v.Int(), int(to.Mod)) // keeps the last bits; other casts to bit keep the first
 		}
 		v, err = c.fn(env, v)
 	case byText:
@@ -112,7 +112,7 @@ func (c *conversion) apply(env *Env, v datum.Datum, to datum.Type, explicit bool
 				}
 			}
 			if c.input {
-				return env.parse(s, to) // '3' is three days to interval day
+				return env.parse(s, to) // for example, '3' as interval day is three days
 			}
 			v, err = env.parse(s, base(to))
 		}
@@ -164,7 +164,7 @@ func applyMod(v datum.Datum, to datum.Type, explicit bool) (datum.Datum, error) 
 	return datum.ApplyMod(v, to, explicit)
 }
 
-// parse reads a value of a type from its text. What it costs with a long one is spent.
+// parse parses s as a value of type t. For a long input it charges the work and reserves memory.
 func (e *Env) parse(s string, t datum.Type) (datum.Datum, error) {
 	if len(s) <= pieceBytes {
 		return datum.ParseText(s, t, e.Format)
@@ -180,7 +180,7 @@ func (e *Env) parse(s string, t datum.Type) (datum.Datum, error) {
 	return datum.ParseText(s, t, &f)
 }
 
-// textOf is Env.textOf where no value can be long.
+// textOf returns the text form of a value that is known to be short. Use Env.textOf for other values.
 func textOf(env *Env, v datum.Datum, t datum.Type) string {
 	if v.Kind() == datum.KindText && t.OID != datum.Char.OID {
 		return v.Text()

@@ -11,18 +11,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// crypt and gen_salt are those of pgcrypto, with the algorithm that is still any good: bcrypt (Provos and
-// Mazières, 1999). What x/crypto/bcrypt offers takes no salt, and cannot be interrupted.
+// bcryptText is bcrypt's base64 encoding. This file implements pgcrypto's crypt and gen_salt for bcrypt (Provos and
+// Mazières, 1999), the only one of their algorithms that is still secure. It cannot use x/crypto/bcrypt, which
+// does not accept a salt and cannot be interrupted.
 
 var bcryptText = base64.NewEncoding("./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789").WithPadding(base64.NoPadding)
 
 const (
 	bcryptHead = "$2a$"
-	// bcryptSalt is the length of "$2a$06$" and the salt behind it.
+	// bcryptSalt is the combined length of the "$2a$06$" prefix and the salt.
 	bcryptSalt = 29
 	leastLog   = 4
 	mostLog    = 31
-	// bcryptRound is about what a round costs, as Env.Spend counts.
+	// bcryptRound is the approximate cost of one round in Env.Spend's units.
 	bcryptRound = 50_000
 )
 
@@ -30,7 +31,7 @@ func genSalt(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	switch a[0].Text() {
 	case "bf":
 	case "md5", "des", "xdes":
-		return datum.Null, pgerror.NotSupported("gen_salt('%s')", a[0].Text()).WithHint("gen_salt('bf') makes better ones.")
+		return datum.Null, pgerror.NotSupported("gen_salt('%s')", a[0].Text()).WithHint("Use gen_salt('bf'), which is more secure.")
 	default:
 		return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "gen_salt: Unknown salt algorithm")
 	}
@@ -53,7 +54,7 @@ func genSalt(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 func crypt(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	setting := a[1].Text()
 	if strings.HasPrefix(setting, "$1$") || strings.HasPrefix(setting, "_") {
-		return datum.Null, pgerror.NotSupported("crypt with another algorithm than bcrypt")
+		return datum.Null, pgerror.NotSupported("crypt with an algorithm other than bcrypt")
 	}
 	invalid := pgerror.New(pgerror.InvalidParameterValue, "invalid salt")
 	if !strings.HasPrefix(setting, bcryptHead) || len(setting) < bcryptSalt || setting[6] != '$' {
@@ -91,5 +92,5 @@ func bcrypt(env *Env, password string, salt []byte, log int) ([]byte, error) {
 			c.Encrypt(sum[at:], sum[at:])
 		}
 	}
-	return sum[:23], nil // as the first implementation did
+	return sum[:23], nil // the original implementation drops the last byte
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Microseconds of units of time.
+// Units of time, in microseconds.
 const (
 	microSecond = 1_000_000
 	microMinute = 60 * microSecond
@@ -19,7 +19,7 @@ const (
 // The ranges of dates and timestamps, and the Julian day of 2000-01-01.
 const (
 	minDate        = -2451545
-	endDate        = 2145031949 // first day that is no date
+	endDate        = 2145031949 // first day after the valid range
 	minTimestamp   = -211813488000000000
 	endTimestamp   = 9223371331200000000
 	julianDay2000  = 2451545
@@ -40,7 +40,7 @@ func intervalRange() error {
 	return pgerror.New(pgerror.DatetimeFieldOverflow, "interval out of range")
 }
 
-// zone is the session's time zone.
+// zone returns the session's time zone.
 func zone(env *Env) *time.Location {
 	if env == nil || env.Format == nil || env.Format.Location == nil {
 		return time.UTC
@@ -56,7 +56,7 @@ func infinite(ts int64) bool {
 	return ts == datum.TimestampInfinity || ts == datum.TimestampMinusInfinity
 }
 
-// dateMicros is the timestamp of a date's beginning.
+// dateMicros returns the timestamp of midnight at the start of a date.
 func dateMicros(days int64) (int64, error) {
 	switch {
 	case days == datum.DateInfinity:
@@ -69,7 +69,7 @@ func dateMicros(days int64) (int64, error) {
 	return days * microDay, nil
 }
 
-// microsDate is the date of a timestamp.
+// microsDate returns the date of a timestamp.
 func microsDate(ts int64) int64 {
 	switch ts {
 	case datum.TimestampInfinity:
@@ -90,7 +90,8 @@ func floorDiv64(a, b int64) int64 {
 
 func floorMod64(a, b int64) int64 { return a - floorDiv64(a, b)*b }
 
-// toUTC and toLocal leave infinity alone.
+// toUTC converts a timestamp from the session's time zone to UTC. Like toLocal, it leaves infinite values
+// unchanged.
 func toUTC(env *Env, local int64) (int64, error) {
 	if infinite(local) {
 		return local, nil
@@ -182,18 +183,19 @@ func intervalToTime(_ *Env, v datum.Datum) (datum.Datum, error) {
 	return datum.NewTime(floorMod64(v.Interval().Micros, microDay)), nil
 }
 
-// castFn makes a function of a cast.
+// castFn adapts a cast so that it can be called as a SQL function.
 func castFn(f castFunction) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) { return f(env, a[0]) }
 }
 
-// Comparisons between kinds.
+// Comparisons between different date and time types.
 
 func compareInts(op opcode, a, b int64) datum.Datum {
 	return datum.NewBool(compareInt(op, a, b))
 }
 
-// dateVersus compares a date with a timestamp (swap: the other way round).
+// compareDateTimestamp returns a function that compares a date with a timestamp. If swap is true, the timestamp is
+// the first argument.
 func dateVersus(op opcode, swap bool) fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		if swap {
@@ -203,7 +205,8 @@ func dateVersus(op opcode, swap bool) fn2 {
 	}
 }
 
-// clampDate is the timestamp of a date, also of one beyond all timestamps.
+// clampDate converts a date to a timestamp. A date beyond the timestamp range becomes a value that is greater than
+// every finite timestamp.
 func clampDate(days int64) int64 {
 	ts, err := dateMicros(days)
 	if err != nil {
@@ -212,7 +215,7 @@ func clampDate(days int64) int64 {
 	return ts
 }
 
-// zonedVersus compares a date or timestamp with a timestamptz.
+// compareWithTimestampTZ returns a function that compares a date or timestamp with a timestamptz.
 func zonedVersus(op opcode) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		var v [2]int64
@@ -234,8 +237,10 @@ func zonedVersus(op opcode) fnx {
 	}
 }
 
-// TimeBound converts a date or a timestamp to another of these types: no value of that type which is at or above d (lower), or
-// at or below it, lies beyond the result. It is false near the ends of the range.
+// TimeBound converts a range bound d, which is a date, timestamp or timestamptz, to another of those types. The
+// result is conservative. If lower is true, every value of type to that is >= d is also >= the result. Otherwise
+// every value that is <= d is also <= the result. TimeBound returns false if d is near either end of the timestamp
+// range.
 func TimeBound(env *Env, d datum.Datum, to datum.Type, lower bool) (datum.Datum, bool) {
 	const margin = 10 * microDay // more than any zone's offset
 	ts := d.Int()
@@ -247,7 +252,7 @@ func TimeBound(env *Env, d datum.Datum, to datum.Type, lower bool) (datum.Datum,
 		return datum.Null, false
 	case to.Is(datum.TimestampTZ):
 		return datum.NewTimestampTZ(datum.UTCMicros(ts, zone(env))), true
-	case d.Kind() == datum.KindTimestampTZ: // where the clocks are changed, local times are not in the order of time
+	case d.Kind() == datum.KindTimestampTZ: // local time is not monotonic around clock changes
 		before, now, after := toLocal(env, ts-microDay)+microDay, toLocal(env, ts), toLocal(env, ts+microDay)-microDay
 		ts = pick(lower, min(before, now, after), max(before, now, after))
 	}
@@ -313,7 +318,7 @@ func timeSub(a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewInterval(datum.IntervalValue{Micros: a.Int() - b.Int()}), nil
 }
 
-// timestampSub is the difference in days and time.
+// timestampSub returns the difference of two timestamps as an interval of days and time.
 func timestampSub(a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Int(), b.Int()
 	if infinite(x) || infinite(y) {
@@ -381,8 +386,7 @@ func monthDays(year, month int) int {
 	return 31
 }
 
-// addZoned adds an interval to a timestamptz: months and days by the calendar of
-// the time zone.
+// addZoned adds an interval to a timestamptz. Months and days are added to the local time in loc.
 func addZoned(ts int64, v datum.IntervalValue, loc *time.Location) (int64, error) {
 	if infinite(ts) {
 		return ts, nil
@@ -412,7 +416,7 @@ func timestampTZSub(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return timestampTZOf(addZoned(a[0].Int(), v.Interval(), zone(env)))
 }
 
-// swap calls a binary function with its arguments exchanged.
+// swap returns f with its two arguments exchanged.
 func swap(f fn2) fn2 { return func(a, b datum.Datum) (datum.Datum, error) { return f(b, a) } }
 
 func finiteDate(a datum.Datum) (datum.Datum, error) {
@@ -449,7 +453,7 @@ func atZone(a, b datum.Datum) (datum.Datum, error) {
 	return timestampTZOf(checkTimestamp(z.UTC(b.Int())))
 }
 
-// zoneArg is a time zone given by its name or by its distance from UTC.
+// zoneArg returns the time zone that an argument specifies by name or as an interval offset from UTC.
 func zoneArg(a datum.Datum) (datum.Zone, error) {
 	if a.Kind() != datum.KindInterval {
 		return datum.FindZone(a.Text())
@@ -462,7 +466,7 @@ func zoneArg(a datum.Datum) (datum.Zone, error) {
 	return datum.Zone{Location: time.FixedZone("", int(v.Micros/microSecond))}, nil
 }
 
-// timestampOfEpoch is to_timestamp(double precision).
+// timestampOfEpoch implements to_timestamp(double precision).
 func timestampOfEpoch(a datum.Datum) (datum.Datum, error) {
 	f := a.Float()
 	switch {

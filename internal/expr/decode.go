@@ -6,7 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// head reads what is not a child and returns what builds the node.
+// head decodes the fields of a node other than its children. It returns a function that builds the node from the
+// children.
 func (r *reader) head(tag byte) func([]Expr) (Expr, error) {
 	switch tag {
 	case tagConst:
@@ -52,7 +53,7 @@ func (r *reader) callHead() func([]Expr) (Expr, error) {
 	}
 	return func(k []Expr) (Expr, error) {
 		c, ok := expand(fn, len(k))
-		if op != "" { // an operator passes an array where a call has VARIADIC
+		if op != "" { // an operator passes a variadic argument as an array
 			c, ok = candidate{fn, fn.Args}, len(k) == len(fn.Args)
 		}
 		if !ok {
@@ -68,8 +69,8 @@ func (r *reader) callHead() func([]Expr) (Expr, error) {
 	}
 }
 
-// checkArgs guards the functions of decoded calls against values of other kinds
-// than they were written for.
+// checkArgs verifies the argument types of a decoded call, so that a function never receives a kind of value that
+// it cannot handle.
 func checkArgs(c candidate, args []Expr) error {
 	for i, a := range args {
 		d := c.args[i]
@@ -86,8 +87,7 @@ func checkArgs(c candidate, args []Expr) error {
 	return nil
 }
 
-// resultFits reports whether a decoded call's type is the one that its function
-// gives for such arguments.
+// resultFits reports whether t, the type of a decoded call, is the function's result type for the given arguments.
 func resultFits(c candidate, args []Expr, t datum.Type) bool {
 	if !polymorphic(c.fn.Result.OID) {
 		return c.fn.Result.OID == t.OID
@@ -100,7 +100,7 @@ func resultFits(c candidate, args []Expr, t datum.Type) bool {
 	return err == nil && g.substitute(c.fn.Result).OID == t.OID
 }
 
-// alike checks that expressions have values of a type's kind.
+// checkSameKind verifies that the expressions have the same datum kind as t.
 func alike(t datum.Type, list ...Expr) error {
 	for _, e := range list {
 		if e.Type().Kind() != t.Kind() {
@@ -110,7 +110,7 @@ func alike(t datum.Type, list ...Expr) error {
 	return nil
 }
 
-// pair checks the operands of a comparison.
+// checkComparison verifies the function and operands of a decoded comparison.
 func pair(fn *Overload, l, r Expr) error {
 	c, ok := expand(fn, 2)
 	if !ok || fn.Result != datum.Bool {
@@ -306,7 +306,7 @@ func (r *reader) listHeads(tag byte) func([]Expr) (Expr, error) {
 
 func rowOperator(op string) bool { return op == "<" || op == "<=" || op == ">" || op == ">=" }
 
-// integers reports whether all expressions that are there are of type integer.
+// allInt4 reports whether all non-nil expressions in list have type integer.
 func integers(list []Expr) bool {
 	for _, x := range list {
 		if x != nil && x.Type() != datum.Int4 {

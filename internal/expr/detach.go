@@ -2,18 +2,20 @@ package expr
 
 import "github.com/ssmr/ssmr/internal/datum"
 
-// A value may share the memory of a larger one that it was cut from, as left(text, 1) does. Who keeps it would count one
-// byte, and keep all. So the client's node copies such values. Partitions need not: they copy or encode what they keep.
+// A value may share memory with a larger value from which it was cut, as the result of left(text, 1) does. Code
+// that retains the value would account for one byte but keep the whole original alive. The node that serves the
+// client therefore copies such values. Partitions do not need to, because they copy or encode every value that they
+// retain.
 
-// maxShared is how many bytes a value may keep alive beyond its own.
+// maxShared is the number of bytes that a value may keep alive in addition to its own size.
 const maxShared = 512
 
-// mayShare reports whether a value that was computed has to be looked at by detach.
+// mayShare reports whether a computed value may share memory and must be passed to detach.
 func (e *Env) mayShare(v *datum.Datum) bool {
 	return e.Session != nil && (v.Kind() == datum.KindArray || v.MemoryBytes() > datum.SlotBytes)
 }
 
-// detach copies a value that is much smaller than one of those it was computed from.
+// detach copies v if it is much smaller than one of the values that it was computed from.
 func (e *Env) detach(v datum.Datum, from ...datum.Datum) (datum.Datum, error) {
 	if err := v.Measure((*looker)(e)); err != nil {
 		return datum.Null, err
@@ -30,7 +32,7 @@ func (e *Env) detach(v datum.Datum, from ...datum.Datum) (datum.Datum, error) {
 	return v, nil
 }
 
-// Clone is datum.Datum.Clone that asks for the memory. It spends nothing, and can be interrupted.
+// Clone is like datum.Datum.Clone, but reserves the memory first. It charges no work, but it can be interrupted.
 func (e *Env) Clone(v datum.Datum) (datum.Datum, error) {
 	if err := e.reserve(v.MemoryBytes()); err != nil {
 		return datum.Null, err

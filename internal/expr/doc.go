@@ -1,56 +1,61 @@
-// Package expr is typed expressions: what they mean, how they are built, stored,
-// written and computed. Their meaning is PostgreSQL's.
+// Package expr builds, encodes, prints and evaluates typed SQL expressions with PostgreSQL's semantics.
 //
 // # Building
 //
-// Who binds a statement calls a constructor for each node, children first
-// (NewOperator, NewFunction, NewCast, NewCase, NewIn, NewLike, ...). A
-// constructor resolves overloads by PostgreSQL's rules, coerces its arguments
-// and fails with PostgreSQL's errors, which have no position: the binder adds it
-// (pgerror.Error.At). Quoted literals and NULL begin as datum.Unknown
-// (NewString, NewNull), parameters without a declared type too (ParamTypes):
-// where they stand decides what they are. What is still unknown in the end, in a
-// select list for example, goes through ResolveUnknown.
+// The binder calls a constructor for each node, children first (NewOperator, NewFunction, NewCast, NewCase, NewIn,
+// NewLike, ...). A constructor resolves overloads by PostgreSQL's rules and coerces its arguments. It fails with
+// the same errors as PostgreSQL. The errors have no position in the statement text; the binder adds it with
+// pgerror.Error.At.
+//
+// Quoted literals (NewString), NULL (NewNull) and parameters without a declared type (ParamTypes) start with the
+// type datum.Unknown. The context in which they are used determines their type. If an expression still has an
+// unknown type after binding, for example in a select list, pass it to ResolveUnknown.
 //
 //	e, err := expr.NewOperator("+", expr.NewColumn(2, datum.Int4, "n"), expr.NewConst(datum.NewInt(1), datum.Int4))
 //	e, err = expr.Coerce(e, column.Type, expr.Assignment)
 //
-// Aggregates are no expressions: NewAggregate makes them, and the binder puts a
-// Column in their place.
+// Aggregate calls are not expressions. The binder creates them with NewAggregate and puts a Column that refers to
+// the result in their place.
 //
 // # Where an expression may run
 //
-// Replicas must compute equal results, so an expression that goes to a partition
-// must not ask the session or a clock. HideSession turns such parts into
-// parameters, which the session evaluates once per statement with Env.Session
-// set. What is left depends on the row, Env.Params, Env.Format (the time zone)
-// and Env.Rand, all of which travel with the command. Fold evaluates what is
-// constant.
+// All replicas must compute the same result, so an expression that is pushed down to a partition must not read
+// session state or a clock. ParameterizeSession replaces the subexpressions that do with parameters. The session
+// evaluates those subexpressions once per statement, with Env.Session set. The remaining expression depends only on
+// the row and on Env.Params, Env.Format (the time zone) and Env.Rand, which are sent with the command. Fold
+// performs constant folding.
 //
 // # Encoding
 //
-// Append and Decode are for the wire, logs and the catalog: append-only, with
-// functions by the oids that they have in PostgreSQL 15. Decode never panics and
-// bounds depth and size; what it accepts cannot panic in Eval either.
+// Append and Decode convert expressions to and from the binary format that is used on the network, in Raft logs and
+// in the catalog. The format may be extended, but existing encodings must never change. Functions are identified by
+// their PostgreSQL 15 OIDs. Decode never panics, and it limits the depth and size of an expression. An expression
+// that Decode accepts cannot panic in Eval either.
 //
 // # Cost
 //
-// Whatever a client can write, it can be ended: functions spend what they do as they do
-// it (Env.Spend), and go through long values in pieces, so that Env.Interrupt is asked
-// after each fraction of a millisecond. Env.LimitWork bounds the same units where nobody
-// can cancel. Memory is asked for before it is taken (Env.Reserve), and an array's size
-// counts each element, also where several share their memory. A function that is
-// costlier than what it reads and returns is a costly one (see Overload): it must spend
-// in its loops, may return anything once Spend has failed, and has its call fail then.
+// Every expression that a client can write must be cancellable. Functions report their work as they do it by
+// calling Env.Spend, which this package calls "charging" the work. They process large values in pieces, so
+// Env.Interrupt is polled at intervals of less than a millisecond. If an evaluation cannot be cancelled, as when a
+// log entry is applied, Env.LimitWork limits the total work instead.
+//
+// Memory is reserved with Env.Reserve before it is allocated. The size of an array includes every element, even if
+// several elements share memory.
+//
+// A function whose cost is not proportional to the size of its arguments and result must be a metered function (see
+// Overload). It must call Spend in its loops. After Spend has failed, the function may return any value, because
+// the caller discards the value and returns the error.
 //
 // # Limits
 //
-// Nesting is bounded by MaxDepth (54001), arguments by MaxArgs (54023), and a
-// value that an expression makes by MaxValueBytes (54000), arrays with all their elements
-// included. VARIADIC is refused with 0A000, and so are functions that PostgreSQL has and ssmr does not.
+// MaxDepth limits nesting (SQLSTATE 54001), and MaxArgs limits the number of arguments (54023). MaxValueBytes
+// limits the size of a computed value, including all elements of an array (54000). VARIADIC calls and PostgreSQL
+// functions that ssmr does not implement are rejected with 0A000.
 //
-// What differs from PostgreSQL: texts order by bytes, while upper, lower, initcap and ILIKE map
-// letters by Unicode; nextval takes a text too, so that a literal is looked up when it is
-// evaluated; functions of floats may differ in the last digit; clock_timestamp() is read once
-// for a statement where it stands in a partition's program.
+// The differences from PostgreSQL are:
+//
+//   - Text is ordered bytewise, but upper, lower, initcap and ILIKE use Unicode case mapping.
+//   - nextval also accepts text, so a literal sequence name is looked up at evaluation time.
+//   - Floating-point functions may differ in the last digit.
+//   - In a pushed-down expression, clock_timestamp() is read only once per statement.
 package expr

@@ -7,24 +7,25 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Domain is a value that has to be one of a domain: it is of the type below that.
+// Domain checks that the value of Arg satisfies the constraints of a domain. Its type is the domain's base type.
 type Domain struct {
 	Arg    Expr
-	OID    uint32 // of the domain, or of its arrays: the conditions are for each element then
+	OID    uint32 // the domain, or its array type to check each element
 	Checks []DomainCheck
 	ext    extent
 }
 
-// DomainValue is the name of the column that a domain's conditions read.
+// DomainValue is the name of the column that represents VALUE in a domain's constraints.
 const DomainValue = "domain.VALUE"
 
-// DomainCheck is a condition of a domain. Without a name it is NOT NULL.
+// DomainCheck is a constraint of a domain. An empty Name means NOT NULL.
 type DomainCheck struct {
 	Name string
-	Cond Expr // over a row of one column, which is the value; without domains in it
+	Cond Expr // reads the value as column 0; contains no Domain nodes
 }
 
-// NewDomain makes a node that refuses what breaks a domain's conditions: 23502 and 23514.
+// NewDomain builds a node that enforces a domain's constraints. Evaluation fails with 23502 or 23514 if the value
+// violates one.
 func NewDomain(arg Expr, oid uint32, checks []DomainCheck) (Expr, error) {
 	parts := []Expr{arg}
 	for _, c := range checks {
@@ -32,14 +33,14 @@ func NewDomain(arg Expr, oid uint32, checks []DomainCheck) (Expr, error) {
 	}
 	d, err := below(parts...)
 	own, _ := below(arg)
-	d.traits = own.traits // the conditions are no children
+	d.traits = own.traits // the constraints are not children
 	return &Domain{Arg: arg, OID: oid, Checks: checks, ext: d}, err
 }
 
-// Type returns the type below the domain.
+// Type returns the domain's base type.
 func (e *Domain) Type() datum.Type { return e.Arg.Type() }
 
-// Eval tests the conditions in their order.
+// Eval evaluates the argument and checks the constraints in order.
 func (e *Domain) Eval(env *Env) (datum.Datum, error) {
 	v, err := e.Arg.Eval(env)
 	if err != nil {
@@ -67,7 +68,7 @@ func (e *Domain) Eval(env *Env) (datum.Datum, error) {
 	return v, err
 }
 
-// test returns the error of the first condition that the value in env's row breaks.
+// test returns the error for the first constraint that env.Row[0] violates.
 func (e *Domain) test(env *Env, domain datum.Type) error {
 	for _, c := range e.Checks {
 		if c.Name == "" {
@@ -116,7 +117,7 @@ func (r *reader) domainHead() func([]Expr) (Expr, error) {
 		r.fail(malformed())
 		return nil
 	}
-	r.inDomain = true // a condition has no domains: depth counts from anew in it
+	r.inDomain = true // forbid nested domains, since the depth count restarts in a constraint
 	defer func() { r.inDomain = false }()
 	checks := make([]DomainCheck, n)
 	for i := range checks {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// The tags of nodes. They are in stored expressions: append only.
+// The tags that identify node types. The values are stored in encoded expressions, so add new ones only at the end.
 const (
 	tagConst byte = iota + 1
 	tagColumn
@@ -37,20 +37,20 @@ const (
 	tagSlice
 	tagBetween
 	tagRowIn
-	tagSubquery // never stored: Decode refuses it
+	tagSubquery // never stored; Decode rejects it
 	tagDomain
 	tagRow
 	tagField
 )
 
-// MaxNodes bounds the nodes of an expression; a constructor that would exceed it fails with 54001.
+// MaxNodes is the maximum number of nodes in an expression. A constructor that would exceed it fails with 54001.
 const MaxNodes = 1 << 20
 
-// Append appends the encoding of an expression. It depends on the expression
-// alone; Equal expressions have equal bytes. Nil is encoded too.
+// Append appends the encoding of an expression to dst. The encoding is deterministic, so Equal expressions have
+// identical encodings. e may be nil.
 func Append(dst []byte, e Expr) []byte { return AppendWithin(context.Background(), dst, e) }
 
-// AppendWithin is Append for what may be large. Where ctx has ended, what it returns means nothing.
+// AppendInterruptible is like Append, but stops early if ctx is done. The result is invalid in that case.
 func AppendWithin(ctx context.Context, dst []byte, e Expr) []byte {
 	if e == nil {
 		return append(dst, 0)
@@ -90,11 +90,11 @@ func equal(a, b Expr, heads *[]byte) bool {
 		slices.EqualFunc(a.children(), b.children(), func(a, b Expr) bool { return equal(a, b, heads) })
 }
 
-// Decode is the inverse of Append for all of b. It fails with XX001 on bytes
-// that are none, never panics, and is bounded by MaxDepth and MaxNodes.
+// Decode is the inverse of Append. b must contain exactly one expression. Decode fails with XX001 if b is not a
+// valid encoding. It never panics, and it enforces MaxDepth and MaxNodes.
 func Decode(b []byte) (Expr, error) { return DecodeWithin(context.Background(), b) }
 
-// DecodeWithin is Decode for what may be large: it fails with the error of ctx soon after that has ended.
+// DecodeInterruptible is like Decode, but fails with ctx's error soon after ctx is done.
 func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
 	r := &reader{b: b, ctx: ctx}
 	e := r.expr(0)
@@ -109,14 +109,14 @@ func DecodeWithin(ctx context.Context, b []byte) (Expr, error) {
 
 func malformed() error { return pgerror.New(pgerror.DataCorrupted, "malformed expression") }
 
-// reader reads an encoding; after the first error it reads nothing.
+// decoder reads an encoded expression. After the first error, all reads return zero values.
 type reader struct {
 	b     []byte
 	err   error
 	nodes int
-	ctx   context.Context // nil: it does not end
+	ctx   context.Context // nil if decoding cannot be interrupted
 
-	inDomain bool // what is read is a condition of a domain
+	inDomain bool // true while decoding a domain constraint
 }
 
 func (r *reader) fail(err error) {
@@ -305,7 +305,7 @@ func (r *reader) expr(depth int) Expr {
 	}
 	kids := make([]Expr, n)
 	for i := range kids {
-		if kids[i] = r.expr(depth + 1); kids[i] == nil && (tag != tagSlice || i == 0 || r.err != nil) { // slices may lack bounds
+		if kids[i] = r.expr(depth + 1); kids[i] == nil && (tag != tagSlice || i == 0 || r.err != nil) { // slice bounds may be nil
 			r.fail(malformed())
 			return nil
 		}
@@ -318,12 +318,12 @@ func (r *reader) expr(depth int) Expr {
 	return e
 }
 
-// leaf is a node that takes no children.
+// leaf returns the builder for a node without children.
 func leaf(e Expr) func([]Expr) (Expr, error) {
 	return over(0, func([]Expr) (Expr, error) { return e, nil })
 }
 
-// over checks the number of children.
+// withChildCount wraps a node builder with a check that there are exactly n children.
 func over(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 	return func(kids []Expr) (Expr, error) {
 		if len(kids) != n {
@@ -333,7 +333,7 @@ func over(n int, make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 	}
 }
 
-// some demands at least one child.
+// withSomeChildren wraps a node builder with a check that there is at least one child.
 func some(make func([]Expr) (Expr, error)) func([]Expr) (Expr, error) {
 	return func(kids []Expr) (Expr, error) {
 		if len(kids) == 0 {

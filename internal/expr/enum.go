@@ -7,8 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// enumFunctions is the functions of enums, with the oids, types and properties that PostgreSQL 15 gives
-// them (pg_proc). enum_labelled is ssmr's own: what a cast from a text becomes where the type is not known.
+// enumFunctions returns the enum functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
+// enum_labelled is specific to ssmr. It replaces a cast from text to an enum on partitions, which do not know the
+// enum type.
 func enumFunctions() []fun {
 	return []fun{
 		{3514, "enum_cmp", "anyenum,anyenum", "int4", "", fn2(enumCompare)},
@@ -47,10 +48,10 @@ func enumSmaller(a, b datum.Datum) (datum.Datum, error) {
 	return a, nil
 }
 
-// enumValues are the values of the enum that the arguments of a call are of, in their order.
+// enumValues returns the values of the enum type of a call's first argument, in sort order.
 func enumValues(env *Env, c *Call) ([]datum.Datum, error) {
 	if env.Format == nil || env.Format.Names == nil {
-		return nil, pgerror.NotSupported("function %s in a place where the catalog is not known", c.Fn.Name)
+		return nil, pgerror.NotSupported("function %s in a context without catalog access", c.Fn.Name)
 	}
 	_, values := env.Format.Names.EnumValues(c.Args[0].Type())
 	return values, nil
@@ -72,7 +73,8 @@ func enumLast(env *Env, c *Call, _ []datum.Datum) (datum.Datum, error) {
 	return values[len(values)-1], nil
 }
 
-// enumRange is enum_range: all values, or those between two, of which NULL is the end.
+// enumRange implements enum_range. It returns all values, or the values between two bounds. A NULL bound leaves
+// that end open.
 func enumRange(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	values, err := enumValues(env, c)
 	if err != nil {
@@ -86,8 +88,8 @@ func enumRange(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(c.Args[0].Type(), values), nil
 }
 
-// enumLabelled finds the value that has a label among those of an array. The last argument is the name of
-// the type.
+// enumLabelled implements enum_labelled(label, values, type name). It returns the element of the values array that
+// has the label.
 func enumLabelled(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	for _, v := range a[1].Array().Elems {
 		if v.Text() == a[0].Text() {
@@ -97,7 +99,7 @@ func enumLabelled(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.Null, datum.NoLabel(a[2].Text(), a[0].Text())
 }
 
-// enumsLabelled is enumLabelled for each element of an array.
+// enumsLabelled applies enumLabelled to each element of an array of labels.
 func enumsLabelled(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	labels := a[0].Array()
 	list, err := env.elements(len(labels.Elems))
@@ -116,8 +118,9 @@ func enumsLabelled(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArrayDims(element(c.Typ), labels.Dims, list), nil
 }
 
-// labelled is a cast from texts to an enum, or to its arrays, for partitions, which do not know the type: param makes
-// parameters of what the session knows of it.
+// pushdownEnumCast builds a cast from text to an enum, or from a text array to an enum array, that a partition can
+// evaluate without knowing the type. param turns the enum's values and name into parameters that the session
+// computes.
 func labelled(arg Expr, to datum.Type, param func(Expr) (Expr, error)) (Expr, error) {
 	labels := datum.Text
 	if to.IsArray() {

@@ -10,58 +10,62 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Env is what expressions are evaluated against. It belongs to one goroutine.
+// Env is the environment in which expressions are evaluated. It is not safe for concurrent use.
 type Env struct {
 	Row    []datum.Datum
 	Params []datum.Datum
-	// Format holds the settings that texts, dates and times depend on; nil means
-	// UTC and PostgreSQL's defaults.
+	// Format holds the session settings that affect text forms, dates and times. nil means UTC and PostgreSQL's
+	// defaults.
 	Format *datum.Format
-	// Rand feeds random() and gen_random_uuid(). The zero value is a source with
-	// seed 0.
+	// Rand is the source for random() and gen_random_uuid(). The zero value uses seed 0.
 	Rand Rand
-	// Session answers now(), current_user and their like. A partition has none:
-	// HideSession turns such calls into parameters before a program is sent.
+	// Session provides the values of session functions such as now() and current_user. It is nil on partitions.
+	// ParameterizeSession replaces those calls with parameters before an expression is pushed down.
 	Session *Session
 
-	// Interrupt ends evaluation: after each fraction of a millisecond of work, also
-	// within one function, its Err is asked, and what it returns is the evaluation's
-	// error. It must be cheap, and go on failing once it has failed. A context.Context
-	// is one. nil: nothing ends it.
+	// Interrupt cancels evaluation. Its Err method is polled at intervals of less than a millisecond of work, even
+	// within a single function, and evaluation fails with the error that it returns. Err must be cheap, and it must
+	// keep failing once it has failed. A context.Context can be used. If Interrupt is nil, evaluation cannot be
+	// cancelled.
 	Interrupt Interrupter
-	// Reserve is asked before a value of more than 64 KiB is made, with its size in
-	// bytes, or that of a temporary copy; its error is the evaluation's. These are not
-	// given back: values are garbage when nobody holds the row any more that they were
-	// computed for, so who counts them starts anew with each row. Smaller values are asked for
-	// together, and given back by a negative size. nil: no bound but that of each value (MaxValueBytes).
+	// Reserve is called with the size in bytes before a value or temporary copy of more than 64 KiB is allocated.
+	// If it returns an error, evaluation fails with that error. These reservations are never released. The values
+	// become garbage together with the row that they were computed for, so the owner should reset its count for
+	// each row.
+	//
+	// Smaller values are reserved in bulk, and are released by a call with a negative size. If Reserve is nil, the
+	// only limit is MaxValueBytes per value.
 	Reserve func(bytes int64) error
-	// Cache takes the memory of what is kept from row to row, until LimitWork or the Env's end. nil: it is not counted.
+	// Cache accounts for memory that is retained across rows, until LimitWork is called or the Env is discarded. If
+	// Cache is nil, that memory is not accounted for.
 	Cache Hold
-	// Subquery evaluates a Subquery with the values of its arguments, which are valid until it
-	// returns. It may use the Env: Row and Params are put back behind it. nil: there are none.
+	// Subquery evaluates a Subquery node. args holds the values of its arguments and is valid only during the call.
+	// The function may use the Env, because Row and Params are restored afterwards. If Subquery is nil, evaluating
+	// a subquery fails.
 	Subquery func(e *Subquery, args []datum.Datum) (datum.Datum, error)
-	// Turns has an evaluation that takes long wait for others; nil: it does not, as where a
-	// command is applied.
+	// TimeSlices makes a long evaluation run in time slices, so that it shares the processors with others. If it is
+	// nil, evaluation never waits. It is nil when a command is applied.
 	Turns *turns.Turns
 
-	caseValue datum.Datum   // of the innermost CASE with an operand
-	stack     []datum.Datum // arguments of the calls under evaluation
+	caseValue datum.Datum   // operand value of the innermost CASE that has one
+	stack     []datum.Datum // arguments of the calls being evaluated
 	waiting   waiting
-	limited   bool       // by work
-	work      int64      // that evaluations may still do, beside untilLook
-	untilLook int64      // work until the bounds are looked at again
-	looked    bool       // at the bounds, since LimitWork
-	turn      turns.Turn // of Turns
-	sets      []arraySet // see setOf
-	search    string     // see searches
+	limited   bool       // true if LimitWork is in effect
+	work      int64      // remaining work budget, in addition to workUntilCheck
+	untilLook int64      // work allowed before the next call of checkLimits
+	looked    bool       // true if checkLimits has passed since LimitWork
+	turn      turns.Turn // current time slice from TimeSlices
+	sets      []arraySet // cached sets of arrays; see setOf
+	search    string     // cached LIKE pattern; see isSubstringPattern
 }
 
-// Hold takes memory, or gives it back where bytes is negative, as a *memory.Hold does.
+// MemoryHold accounts for memory, as a *memory.Hold does. Add reserves bytes, or releases them if bytes is
+// negative.
 type Hold interface {
 	Add(ctx context.Context, bytes int64) error
 }
 
-// Context is Interrupt, where that is one.
+// Context returns Interrupt if it is a context.Context, and context.Background() otherwise.
 func (e *Env) Context() context.Context {
 	if ctx, ok := e.Interrupt.(context.Context); ok {
 		return ctx
@@ -69,51 +73,55 @@ func (e *Env) Context() context.Context {
 	return context.Background()
 }
 
-// Session is what the session functions tell. Times are microseconds since
-// 2000-01-01 00:00 UTC, as datum.NewTimestampTZ takes them.
+// Session provides the values and callbacks that session functions need. Times are microseconds since 2000-01-01
+// 00:00 UTC, as for datum.NewTimestampTZ.
 type Session struct {
-	TransactionTime int64        // now(), current_date and their like
+	TransactionTime int64        // now(), current_date and related functions
 	StatementTime   int64        // statement_timestamp()
-	Clock           func() int64 // clock_timestamp(); nil: StatementTime
+	Clock           func() int64 // clock_timestamp(); if nil, StatementTime is used
 	User            string       // current_user
-	SessionUser     string       // session_user; empty: User
+	SessionUser     string       // session_user; if empty, User is used
 	Database        string
 	Schemas         []string // current_schemas; the first is current_schema
 	Version         string   // version()
 	PID             int32    // pg_backend_pid()
-	// Setting is current_setting's value of a run-time parameter.
+	// Setting implements current_setting. It returns the value of a run-time parameter, and whether the parameter
+	// exists.
 	Setting func(name string) (string, bool)
-	// SetSetting is set_config; nil refuses it.
+	// SetSetting implements set_config. If it is nil, the call is rejected.
 	SetSetting func(name, value string, local bool) (string, error)
-	// Sequence serves nextval, currval and lastval ("" for lastval); nil refuses
-	// them.
+	// Sequence implements nextval, currval and lastval. name is empty for lastval. If Sequence is nil, the calls
+	// are rejected.
 	Sequence func(function, name string) (int64, error)
-	// SetSequence is setval, and SerialSequence pg_get_serial_sequence ("" for NULL); nil
-	// refuses them.
+	// SetSequence implements setval. SerialSequence implements pg_get_serial_sequence, and returns "" for NULL. If
+	// either is nil, the corresponding call is rejected.
 	SetSequence    func(name string, value int64, taken bool) (int64, error)
 	SerialSequence func(table, column string) (string, error)
-	// Privilege serves has_table_privilege and its like by their arguments; nil refuses them.
+	// Privilege implements has_table_privilege and the other privilege inquiry functions. If it is nil, the calls
+	// are rejected.
 	Privilege func(function string, args []datum.Datum) (datum.Datum, error)
-	// Catalog serves the functions that tell of the catalog (pg_get_expr, obj_description, ...) by
-	// their arguments; nil refuses them.
+	// Catalog implements the catalog information functions, such as pg_get_expr and obj_description. If it is nil,
+	// the calls are rejected.
 	Catalog func(function string, args []datum.Datum) (datum.Datum, error)
-	// AdvisoryLock serves pg_advisory_lock and its kin by their arguments; nil refuses them.
+	// AdvisoryLock implements pg_advisory_lock and the other advisory lock functions. If it is nil, the calls are
+	// rejected.
 	AdvisoryLock func(function string, args []datum.Datum) (datum.Datum, error)
-	// Notify is pg_notify; nil refuses it.
+	// Notify implements pg_notify. If it is nil, the call is rejected.
 	Notify func(channel, payload string) error
-	// Channels are what the session listens to.
+	// Channels returns the channels on which the session is listening.
 	Channels func() []string
-	// Signal is pg_cancel_backend, or with end pg_terminate_backend, which waits so long for the end; nil refuses
-	// them.
+	// Signal implements pg_cancel_backend, or pg_terminate_backend if end is true. The latter waits up to wait for
+	// the session to end. If Signal is nil, the calls are rejected.
 	Signal func(pid int32, end bool, wait time.Duration) (done bool, err error)
-	// CheckTable is ssmr.check_table: what does not agree in a table, a line for each; nil refuses it.
+	// CheckTable implements ssmr.check_table. It returns one line for each inconsistency in the table. If it is
+	// nil, the call is rejected.
 	CheckTable func(table uint32) ([]string, error)
-	// CursorKey serves WHERE CURRENT OF: a column of the primary key that the row of a table has which a cursor
-	// stands on; nil refuses it.
+	// CursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row on which the cursor
+	// is positioned. If it is nil, the clause is rejected.
 	CursorKey func(cursor, table string, oid uint32, column int) (datum.Datum, error)
-	// ExportSnapshot is pg_export_snapshot; nil refuses it.
+	// ExportSnapshot implements pg_export_snapshot. If it is nil, the call is rejected.
 	ExportSnapshot func() (string, error)
-	// Sleep is pg_sleep; nil refuses it.
+	// Sleep implements pg_sleep. If it is nil, the call is rejected.
 	Sleep func(seconds float64) error
 }
 
@@ -123,12 +131,12 @@ type Rand struct {
 	source func() uint64
 }
 
-// NewRand makes a seeded source of pseudo-random numbers (splitmix64). The same seed
-// gives the same numbers on each replica and in each version of ssmr.
+// NewRand returns a seeded source of pseudo-random numbers (splitmix64). The same seed produces the same numbers on
+// every replica and in every version of ssmr.
 func NewRand(seed uint64) Rand { return Rand{state: seed} }
 
-// RandFrom makes a source of what source gives, which is random in all its bits: a UUID has
-// 122 of them then, where one of a seeded source has no more than the seed.
+// RandFrom returns a Rand that draws from source, which must return 64 random bits per call. A UUID from it has 122
+// random bits, whereas a UUID from NewRand has no more entropy than the seed.
 func RandFrom(source func() uint64) Rand { return Rand{source: source} }
 
 // Uint64 returns the next number.

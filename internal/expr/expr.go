@@ -5,31 +5,28 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Expr is a typed expression over a row and parameters. Expressions are
-// immutable once bound and may be evaluated from several goroutines, each with
-// its own Env.
+// Expr is a typed expression over a row and parameters. Expressions are immutable once bound, and may be evaluated
+// concurrently if each goroutine has its own Env.
 //
-// The nodes are *Const, *Column, *Param, *Call, *And, *Or, *Not, *Case,
-// *CaseTest, *Coalesce, *NullIf, *MinMax, *IsNull, *BoolTest, *IsDistinct, *In,
-// *AnyAll, *ArrayExpr, *Subscript, *Slice, *Cast, *RowCompare, *Between, *RowIn, *RowExpr, *Field, *Domain and
-// *Subquery. They are made by the
-// constructors, which resolve, coerce and check; their fields are for reading.
+// The node types are *Const, *Column, *Param, *Call, *And, *Or, *Not, *Case, *CaseTest, *Coalesce, *NullIf,
+// *MinMax, *IsNull, *BoolTest, *IsDistinct, *In, *AnyAll, *ArrayExpr, *Subscript, *Slice, *Cast, *RowCompare,
+// *Between, *RowIn, *RowExpr, *Field, *Domain and *Subquery. Create them with the constructors, which resolve
+// overloads, coerce arguments and check types. Treat their fields as read-only.
 type Expr interface {
-	// Type is the type of every value that Eval returns (NULL aside). A literal
-	// whose type is not known yet has datum.Unknown.
+	// Type returns the type of the non-NULL values that Eval returns. It is datum.Unknown for a literal whose type
+	// has not been determined yet.
 	Type() datum.Type
 	// Eval computes the value. Its errors are *pgerror.Error.
 	Eval(env *Env) (datum.Datum, error)
 
 	children() []Expr
-	with(stop Interrupter, children []Expr) (Expr, error) // the same node over other children
-	appendHead(dst []byte) []byte                         // tag and all that is not a child
+	with(stop Interrupter, children []Expr) (Expr, error) // returns a copy of the node with other children
+	appendHead(dst []byte) []byte                         // encodes the tag and all fields except the children
 	extent() extent
 	format(p *printer)
 }
 
-// MaxDepth bounds the nesting of an expression; a constructor that would exceed
-// it fails with 54001.
+// MaxDepth is the maximum nesting depth of an expression. A constructor that would exceed it fails with 54001.
 const MaxDepth = 4000
 
 // Const is a literal.
@@ -37,63 +34,63 @@ type Const struct {
 	Value datum.Datum
 	Typ   datum.Type
 
-	literals *Literals // that read it while its type is unknown; nil: by the defaults
+	literals *Literals // parses the literal once its type is known; nil uses default settings
 }
 
-// Column is a value of the row, by index.
+// Column refers to a value of the current row by index.
 type Column struct {
 	Index int
 	Typ   datum.Type
-	Name  string // for people: EXPLAIN and stored texts
-	// Of is the name of its relation, for EXPLAIN; "" where there is one relation.
+	Name  string // for display only, in EXPLAIN and stored definitions
+	// Relation is the name of the column's relation, for EXPLAIN. It is empty if the query has only one relation.
 	Of string
 
-	kind datum.Kind // of the values; KindNull: not checked
+	kind datum.Kind // expected kind of the values; KindNull disables the check
 }
 
 // Param is the parameter $(Index+1).
 type Param struct {
 	Index int
 	Typ   datum.Type
-	// Outer says that the value is of a row that a part of a query is executed for: it
+	// Outer is true if the value comes from an outer row for which part of the query is executed, so that it
 	// changes from row to row.
 	Outer bool
 
-	types *ParamTypes // while binding: where the type is inferred
-	kind  datum.Kind  // of the values; KindNull: not checked
+	types *ParamTypes // records the inferred type; set only during binding
+	kind  datum.Kind  // expected kind of the values; KindNull disables the check
 }
 
-// NewConst makes a literal of a known type.
+// NewConst returns a literal of a known type.
 func NewConst(v datum.Datum, t datum.Type) *Const { return &Const{Value: v, Typ: t} }
 
-// NewString makes a quoted literal, whose type is decided by where it stands.
+// NewString returns a quoted literal, whose type is determined by its context.
 func NewString(s string) *Const { return &Const{Value: datum.NewText(s), Typ: datum.Unknown} }
 
-// NewNull makes the literal NULL, whose type is decided by where it stands.
+// NewNull returns the literal NULL, whose type is determined by its context.
 func NewNull() *Const { return &Const{Typ: datum.Unknown} }
 
-// NewBool makes the literal true or false.
+// NewBool returns the literal true or false.
 func NewBool(b bool) *Const { return &Const{Value: datum.NewBool(b), Typ: datum.Bool} }
 
-// At is the same column at another index of the row.
+// At returns a copy of the column reference with a different index.
 func (e *Column) At(index int) *Column {
 	at := *e
 	at.Index = index
 	return &at
 }
 
-// NewColumn makes a reference to a value of the row.
+// NewColumn returns a reference to the value at index in the current row.
 func NewColumn(index int, t datum.Type, name string) *Column {
 	return &Column{Index: index, Typ: t, Name: name, kind: t.Kind()}
 }
 
-// NewParam makes a parameter of a known type; see ParamTypes for others.
+// NewParam returns a parameter of a known type. Use ParamTypes if the type must be inferred.
 func NewParam(index int, t datum.Type) *Param {
 	return &Param{Index: index, Typ: t, kind: valueKind(t)}
 }
 
-// valueKind is the kind that a parameter's values must have. A parameter of
-// unknown type takes any.
+// valueKind returns the kind that a parameter's values must have. For an unknown type it returns KindNull, which
+// allows any kind.
 func valueKind(t datum.Type) datum.Kind {
 	if t == datum.Unknown {
 		return datum.KindNull
@@ -101,14 +98,14 @@ func valueKind(t datum.Type) datum.Kind {
 	return t.Kind()
 }
 
-// arrayFits reports whether an array's elements are of its type.
+// arrayFits reports whether the elements of the array v match the element type of t.
 func arrayFits(v datum.Datum, t datum.Type) bool {
 	elem, ok := t.Elem()
 	return ok && v.ElemsAre(elem.Kind())
 }
 
-// wrongKind is what a row or parameter fails with whose value is not of the type
-// that the expression was bound with: functions may rely on it.
+// wrongKind returns the error for a column or parameter value that does not have the type that the expression was
+// bound with. Because of this check, function implementations can rely on their argument types.
 func wrongKind(what string, v datum.Datum, t datum.Type) error {
 	return pgerror.New(pgerror.DataCorrupted, "%s holds a value of kind %s, not of type %s", what, v.Kind(), t)
 }
@@ -125,7 +122,7 @@ func (e *Param) Type() datum.Type { return e.Typ }
 // Eval returns the literal.
 func (e *Const) Eval(*Env) (datum.Datum, error) { return e.Value, nil }
 
-// Eval returns the row's value; NULL where the row is shorter.
+// Eval returns the column's value in the current row, or NULL if the row is too short to contain it.
 func (e *Column) Eval(env *Env) (datum.Datum, error) {
 	if uint(e.Index) >= uint(len(env.Row)) {
 		return datum.Datum{}, nil
@@ -164,22 +161,22 @@ func (e *Const) extent() extent {
 func (*Column) extent() extent { return leafExtent }
 func (*Param) extent() extent  { return leafExtent }
 
-// extent is how deep an expression is, and how many nodes it has. A part that stands in it twice counts twice: who
-// walks the expression meets it twice.
+// treeExtent summarizes an expression tree: its depth, size and traits. A shared subexpression is counted once per
+// occurrence, because a walk visits it that many times.
 type extent struct {
 	depth     int16
-	traits    traits // of what is below the node, and whether it is foldable itself
+	traits    traits // traits of the descendants, plus whether the node itself is foldable
 	nodes     int32
-	constants int64 // what large ones count for, in nodes
+	constants int64 // extra size of large constants, in nodes
 }
 
 var leafExtent = extent{depth: 1, nodes: 1}
 
-// constantBytes is how much of a constant counts for as much as a node.
+// constantBytes is the number of bytes of a constant that count as one node.
 const constantBytes = 64
 
-// Size is what it costs to copy or encode an expression, in nodes; large constants count for many. It is 0 for nil, and
-// known without a walk.
+// Size returns the cost of copying or encoding an expression, in nodes. A large constant counts as many nodes. Size
+// takes constant time and returns 0 for nil.
 func Size(e Expr) int {
 	if e == nil {
 		return 0
@@ -188,10 +185,11 @@ func Size(e Expr) int {
 	return int(x.nodes) + int(x.constants)
 }
 
-// below is the extent of a node over the given children.
+// extentOver returns the extent of a node with the given children. It fails if the node would exceed MaxDepth or
+// MaxNodes.
 func below(children ...Expr) (extent, error) { return belowList(nil, children) }
 
-// belowList is below for any number of children.
+// extentOverList is like extentOver, but can be interrupted. Use it if there may be many children.
 func belowList(stop Interrupter, children []Expr) (extent, error) {
 	depth, nodes, constants := int16(0), 1, int64(0)
 	all, foldable := traits(0), hasFoldable
@@ -210,14 +208,15 @@ func belowList(stop Interrupter, children []Expr) (extent, error) {
 	switch {
 	case depth >= MaxDepth:
 		return extent{}, pgerror.New("54001", "stack depth limit exceeded").
-			WithHint("An expression may be nested %d levels deep.", MaxDepth)
+			WithHint("Expressions can be nested at most %d levels deep.", MaxDepth)
 	case nodes > MaxNodes:
-		return extent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression may have %d parts.", MaxNodes)
+		return extent{}, pgerror.New("54001", "statement is too complex").WithHint("An expression can have at most %d nodes.", MaxNodes)
 	}
 	return extent{depth: depth + 1, traits: all | foldable, nodes: int32(nodes), constants: constants}, nil
 }
 
-// Holds reports whether a filter lets a row pass. Of an AND it evaluates nothing behind a term that is not true, also where that is NULL.
+// EvalFilter reports whether the current row passes a filter. For an AND, it stops at the first term that is false
+// or NULL.
 func Holds(filter Expr, env *Env) (bool, error) {
 	and, ok := filter.(*And)
 	if !ok {
@@ -238,10 +237,10 @@ func Holds(filter Expr, env *Env) (bool, error) {
 	return true, nil
 }
 
-// EvalBool evaluates a condition as WHERE and CHECK's violations need it: the
-// result is whether it is true; isNull tells NULL from false.
+// EvalBool evaluates a condition, such as a WHERE clause or a CHECK constraint. If isTrue is false, isNull
+// distinguishes NULL from false.
 func EvalBool(e Expr, env *Env) (isTrue, isNull bool, err error) {
-	switch e := e.(type) { // what most filters are made of needs no Datum
+	switch e := e.(type) { // fast paths for common filters avoid building a Datum
 	case *And:
 		if err := env.spendOn(&e.ext); err != nil {
 			return false, false, err

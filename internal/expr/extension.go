@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// extensionFunctions is the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
-// pg_stat_statements. They have no fixed oids in PostgreSQL.
+// extensionFunctions returns the functions of the extensions uuid-ossp, pg_uuidv7, pgcrypto, pg_trgm and
+// pg_stat_statements. They have no fixed OIDs in PostgreSQL.
 func extensionFunctions() []fun {
 	return []fun{
 		{90100, "uuid_generate_v4", "", "uuid", "v", fnx(genUUID)},
@@ -51,7 +51,7 @@ func extensionFunctions() []fun {
 	}
 }
 
-// ExtensionOf is the extension that a function belongs to; empty if it is none's.
+// ExtensionOf returns the name of the extension that a function belongs to, or "" if there is none.
 func ExtensionOf(function string) string {
 	switch function {
 	case "digest", "hmac", "crypt", "gen_salt", "gen_random_bytes", "gen_random_uuid":
@@ -71,7 +71,7 @@ func fixedUUID(s string) fnx {
 	return func(*Env, *Call, []datum.Datum) (datum.Datum, error) { return datum.ParseText(s, datum.UUID, nil) }
 }
 
-// nameUUID is a uuid that follows from a name in a name space (RFC 4122, 4.3).
+// nameUUID returns a function that derives a UUID from a namespace and a name (RFC 4122, 4.3).
 func nameUUID(h func() hash.Hash, version byte) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		space := a[0].UUID()
@@ -83,27 +83,28 @@ func nameUUID(h func() hash.Hash, version byte) fnx {
 	}
 }
 
-// marked sets the version of a uuid, and its variant.
+// withUUIDVersion returns u with the version and variant bits set.
 func marked(u [16]byte, version byte) [16]byte {
 	u[6], u[8] = u[6]&0x0f|version<<4, u[8]&0x3f|0x80
 	return u
 }
 
-// gregorian is the time from 1582-10-15, where the clock of uuids begins, to 2000-01-01, in microseconds.
+// gregorian is the number of microseconds from the UUID epoch, 1582-10-15, to 2000-01-01.
 const gregorian = 152671 * microDay
 
-// timeUUID is a uuid of the time and of a random node (RFC 4122, 4.2 and 4.5).
+// timeUUID returns a version 1 UUID from the current time and a random node ID (RFC 4122, 4.2 and 4.5).
 func timeUUID(env *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	u := env.Rand.UUID()
 	ticks := uint64(clockTime(s)+gregorian)*10 + uint64(u[0])%10
 	for i, at := range [...]int{3, 2, 1, 0, 5, 4, 7, 6} {
 		u[at] = byte(ticks >> (8 * i))
 	}
-	u[10] |= 1 // a node that no network card has
+	u[10] |= 1 // the multicast bit avoids collisions with real MAC addresses
 	return datum.NewUUID(marked(u, 1)), nil
 }
 
-// orderedUUID is a uuid that begins with the time (RFC 9562, 5.7): milliseconds since 1970, and 12 bits for parts of one.
+// orderedUUID returns a version 7 UUID (RFC 9562, 5.7). It starts with the milliseconds since 1970, followed by 12
+// bits for the fraction of a millisecond.
 func orderedUUID(env *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	u := env.Rand.UUID()
 	micros := uint64(clockTime(s) + unixEpoch*microSecond)
@@ -111,13 +112,14 @@ func orderedUUID(env *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	return datum.NewUUID(marked(u, 7)), nil
 }
 
-// MakesNew reports whether each evaluation of an expression gives a value that nobody else has: a random uuid.
+// GeneratesUniqueValue reports whether every evaluation of x returns a globally unique value, which is the case for
+// a random UUID.
 func MakesNew(x Expr) bool {
 	c, ok := x.(*Call)
 	return ok && slices.Contains([]string{"gen_random_uuid", "uuid_generate_v4", "uuid_generate_v7"}, c.Fn.Name)
 }
 
-// hashOf finds the algorithm that a name means; nil if there is none.
+// hashOf returns the constructor of the named hash algorithm, or nil if the name is unknown.
 func hashOf(name string) func() hash.Hash {
 	switch foldName(name) {
 	case "md5":
@@ -140,7 +142,7 @@ func noHash(name string) error {
 	return pgerror.New(pgerror.InvalidParameterValue, "Cannot use \"%s\": No such hash algorithm", name)
 }
 
-// octets are the bytes of a text or a bytea.
+// octets returns the bytes of a text or bytea value.
 func octets(d datum.Datum) string {
 	if d.Kind() == datum.KindBytes {
 		return d.ByteString()
@@ -162,7 +164,7 @@ func keyedDigest(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		return datum.Null, noHash(a[2].Text())
 	}
 	key := octets(a[1])
-	if len(key) > pieceBytes { // as RFC 2104 has it for all keys beyond a block
+	if len(key) > pieceBytes { // RFC 2104 hashes any key that is longer than a block
 		key = string(env.hash(h(), key))
 	}
 	return datum.NewBytes(env.hash(hmac.New(h, []byte(key)), octets(a[0]))), nil
@@ -176,12 +178,12 @@ func randomBytes(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	b := make([]byte, 0, n+16)
 	for int64(len(b)) < n {
 		u := env.Rand.UUID()
-		b = append(b, u[0], u[1], u[2], u[3], u[4], u[5]) // the others say what a uuid is
+		b = append(b, u[0], u[1], u[2], u[3], u[4], u[5]) // later bytes include the UUID's fixed version and variant bits
 	}
 	return datum.NewBytes(b[:n]), nil
 }
 
-// trigrams are the groups of three letters of the words of a text, each once, ascending.
+// trigrams returns the distinct trigrams of the words in s, in ascending order.
 func trigrams(env *Env, s string) ([]string, error) {
 	if err := env.reserve(40 * int64(len(s))); err != nil {
 		return nil, err
@@ -234,7 +236,7 @@ func showTrigrams(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, elems), err
 }
 
-// likeness is the share of trigrams that two texts have in common.
+// trigramSimilarity returns the fraction of their trigrams that two texts have in common.
 func likeness(env *Env, a, b string) (float32, error) {
 	x, err := trigrams(env, a)
 	if err != nil {
@@ -271,7 +273,7 @@ func dissimilarity(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewFloat(float64(1 - s)), err
 }
 
-// similarityThreshold is pg_trgm.similarity_threshold, as it is where nobody has set it.
+// similarityThreshold is the default value of pg_trgm.similarity_threshold.
 const similarityThreshold = 0.3
 
 func similar(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// unit is a field of EXTRACT and date_trunc, by its first name.
+// canonicalUnit returns the canonical name of an EXTRACT or date_trunc unit, or "" if name is not a unit.
 func unit(name string) string {
 	name = foldName(name)
 	for _, u := range [...][]string{
@@ -35,7 +35,7 @@ func unit(name string) string {
 	return ""
 }
 
-// foldName reads a name as an identifier: in lower case, and no longer than one.
+// foldName normalizes a name like an identifier: it truncates it to maxName bytes and converts it to lower case.
 func foldName(s string) string {
 	if len(s) > maxName {
 		s = cutBytes(s, maxName)
@@ -50,7 +50,7 @@ func badUnit(name string, t datum.Type) error {
 	return pgerror.New(pgerror.FeatureNotSupported, "unit \"%s\" not supported for type %s", foldName(name), t)
 }
 
-// badTruncUnit is badUnit for date_trunc, which does not know what no duration has.
+// badTruncUnit is badUnit for date_trunc, which does not recognize units that are not durations, such as dow.
 func badTruncUnit(name string, t datum.Type) error {
 	switch unit(name) {
 	case "dow", "doy", "epoch", "isodow", "isoyear", "julian":
@@ -59,17 +59,17 @@ func badTruncUnit(name string, t datum.Type) error {
 	return badUnit(name, t)
 }
 
-// part is a field's value: an integer with so many digits behind the point.
+// extractedField is the result of EXTRACT or date_part. Its value is n / 10^scale.
 type part struct {
 	n     int64
 	scale int
-	value datum.Datum // instead of n, if not NULL
+	value datum.Datum // used instead of n if it is not NULL
 	null  bool
 }
 
 func whole(n int64) part { return part{n: n} }
 
-// numeric is what EXTRACT returns.
+// numeric returns the field as a numeric, for EXTRACT.
 func (p part) numeric() (datum.Datum, error) {
 	switch {
 	case p.null:
@@ -80,7 +80,7 @@ func (p part) numeric() (datum.Datum, error) {
 	return datum.NewNumeric(apd.New(p.n, int32(-p.scale))), nil
 }
 
-// float is what date_part returns.
+// float returns the field as a float, for date_part.
 func (p part) float() (datum.Datum, error) {
 	switch {
 	case p.null:
@@ -91,7 +91,7 @@ func (p part) float() (datum.Datum, error) {
 	return datum.NewFloat(float64(p.n) / math.Pow10(p.scale)), nil
 }
 
-// extract is EXTRACT and date_part, over all types of dates and times.
+// extract implements EXTRACT, or date_part if asFloat is true, for all date and time types.
 func extract(asFloat bool) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		p, err := partOf(env, a[0].Text(), a[1])
@@ -138,8 +138,8 @@ func partOf(env *Env, name string, v datum.Datum) (part, error) {
 	return localPart(name, u, v.Int(), datum.Timestamp)
 }
 
-// infinitePart is the field of an infinite timestamp: infinite where it grows
-// with time, else NULL.
+// infinitePart returns the field u of an infinite timestamp. Fields that increase monotonically are infinite, and
+// the others are NULL. It returns false if ts is finite or the unit is unknown.
 func infinitePart(u string, ts int64) (part, bool) {
 	if !infinite(ts) || u == "" {
 		return part{}, false
@@ -222,7 +222,7 @@ func localPart(name, u string, ts int64, t datum.Type) (part, error) {
 	return part{}, badUnit(name, t)
 }
 
-// shownYear leaves year 0 out: 1 BC is -1.
+// shownYear converts an astronomical year to the numbering without a year 0, in which 1 BC is -1.
 func shownYear(y int64) int64 {
 	if y > 0 {
 		return y
@@ -230,7 +230,7 @@ func shownYear(y int64) int64 {
 	return y - 1
 }
 
-// era counts centuries or millennia, of which the first begins with year 1.
+// era returns the century (span 100) or millennium (span 1000) of year y. The first one starts with year 1.
 func era(y, span int64) int64 {
 	if y > 0 {
 		return (y + span - 1) / span
@@ -238,10 +238,10 @@ func era(y, span int64) int64 {
 	return -((span - 1 - (y - 1)) / span)
 }
 
-// weekday is 0 for Sunday.
+// weekday returns the day of the week, with 0 for Sunday.
 func weekday(days int64) int64 { return floorMod64(days+6, 7) }
 
-// isoWeek is the ISO 8601 year and week of a date.
+// isoWeek returns the ISO 8601 year and week of a date.
 func isoWeek(days int64) (year, week int64) {
 	thursday := days - (weekday(days)+6)%7 + 3
 	y, _, _ := datum.DateOf(thursday)
@@ -309,7 +309,7 @@ func intervalPart(name, u string, v datum.IntervalValue) (part, error) {
 	return part{}, badUnit(name, datum.Interval)
 }
 
-// truncTimestamp is date_trunc(field, timestamp).
+// truncTimestamp implements date_trunc(field, timestamp).
 func truncTimestamp(a, b datum.Datum) (datum.Datum, error) {
 	ts, err := truncLocal(a.Text(), b.Int(), datum.Timestamp)
 	return timestampOf(ts, err)
@@ -338,7 +338,7 @@ func truncZoned(field string, utc int64, loc *time.Location) (int64, error) {
 	}
 	switch unit(field) {
 	case "hour", "minute", "second", "milliseconds", "microseconds":
-		return t - (local - utc), nil // the offset stays
+		return t - (local - utc), nil // keep the original UTC offset
 	}
 	return checkTimestamp(datum.UTCMicros(t, loc))
 }

@@ -2,10 +2,11 @@ package expr
 
 import "math"
 
-// The exponential functions of floats are computed with twice the precision and rounded
-// once: package math's are wrong in the last digits, and not alike on all processors.
+// The exponential functions of floats are computed in double-double precision and rounded once. The versions in
+// package math are inexact in the last digits, and their results differ between processors.
 
-// twofold is the sum of two floats, of which the second is small beside the first.
+// doubleDouble represents a number with twice the precision of a float64, as the unevaluated sum hi + lo. lo is
+// much smaller than hi.
 type twofold struct{ hi, lo float64 }
 
 func twoSum(a, b float64) twofold {
@@ -34,15 +35,14 @@ func (a twofold) over(n float64) twofold {
 	return twoSum(q, (math.FMA(-q, n, a.hi)+a.lo)/n)
 }
 
-// The logarithm of 2 in parts, of which the first has so few bits that its product with
-// an exponent is exact.
+// ln(2), split into three parts. The first part has so few bits that its product with an exponent is exact.
 const (
 	ln2Head = 0x1.62e42fefa38p-1
 	ln2Mid  = 0x1.ef35793c7673p-45
 	ln2Tail = 0x1.f97b57a079a19p-103
 )
 
-// expTwofold is e^x = (1+t) * 2^k.
+// expDoubleDouble returns t and k such that e^x = (1+t) * 2^k.
 func expTwofold(x twofold) (t twofold, k int) {
 	n := math.Round(x.hi / math.Ln2)
 	r := twoSum(x.hi-n*ln2Head, x.lo).plus(twoProduct(-n, ln2Mid)).plus(twofold{-n * ln2Tail, 0})
@@ -58,15 +58,15 @@ func expTwofold(x twofold) (t twofold, k int) {
 	return t, int(n)
 }
 
-// normal tells finite floats that have all their digits.
+// normal reports whether x is a normal float: finite, nonzero and not subnormal.
 func normal(x float64) bool { return math.Abs(x) >= 0x1p-1022 && math.Abs(x) <= math.MaxFloat64 }
 
-// expFloat is e^x.
+// expFloat returns e^x.
 func expFloat(x float64) float64 { return roundExp(twofold{x, 0}) }
 
-// roundExp is e^x, rounded once.
+// roundExp returns e^x, rounded once.
 func roundExp(x twofold) float64 {
-	if !(math.Abs(x.hi) < 750) { // 0, infinite, or no number
+	if !(math.Abs(x.hi) < 750) { // the result is 0, infinite or NaN
 		return math.Exp(x.hi)
 	}
 	t, k := expTwofold(x)
@@ -74,7 +74,8 @@ func roundExp(x twofold) float64 {
 	return math.Ldexp(one.hi+(one.lo+t.lo), k)
 }
 
-// lnTwofold is the logarithm of a positive number: a first guess, and what is missing.
+// lnDoubleDouble returns the natural logarithm of a positive number. It adds a correction term to the estimate from
+// math.Log.
 func lnTwofold(x float64) twofold {
 	near := math.Log(x)
 	t, k := expTwofold(twofold{-near, 0})
@@ -83,9 +84,9 @@ func lnTwofold(x float64) twofold {
 	return twoSum(near, rest.hi+rest.lo)
 }
 
-// lnFloat is the natural logarithm.
+// lnFloat returns the natural logarithm of x.
 func lnFloat(x float64) float64 {
-	if x > 0 && x < 0x1p-1022 { // math.Log is wrong there on some processors
+	if x > 0 && x < 0x1p-1022 { // math.Log is wrong for subnormals on some processors
 		return lnFloat(x*0x1p54) - 54*math.Ln2
 	}
 	if !normal(x) || x < 0 {
@@ -95,22 +96,22 @@ func lnFloat(x float64) float64 {
 	return l.hi + l.lo
 }
 
-// log10Float adds the logarithms of the power of two and of the rest, each rounded, as
-// C libraries do it.
+// log10Float returns the base-10 logarithm of x. Like C libraries, it rounds the logarithms of the power of two and
+// of the mantissa separately and adds them.
 func log10Float(x float64) float64 {
 	if !(x > 0) || math.IsInf(x, 0) {
 		return math.Log10(x)
 	}
 	m, e := math.Frexp(x)
-	if e > 0 { // m is to be from 1 to 2 here, from 0.5 to 1 below
+	if e > 0 { // m is in [1, 2) for x >= 1, and in [0.5, 1) otherwise
 		m, e = 2*m, e-1
 	}
-	const head, tail = 3.01029995663611771306e-01, 3.69423907715893078616e-13 // of log10(2)
+	const head, tail = 3.01029995663611771306e-01, 3.69423907715893078616e-13 // log10(2) in two parts
 	n := float64(e)
 	return float64(n*tail) + float64(1/math.Ln10*lnFloat(m)) + float64(n*head)
 }
 
-// powerFloat is x^y.
+// powerFloat returns x^y.
 func powerFloat(x, y float64) float64 {
 	near := math.Pow(x, y)
 	if math.IsNaN(near) || !normal(x) || !normal(y) || math.Abs(y) > 0x1p70 {

@@ -8,59 +8,63 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Format writes an expression as PostgreSQL's pg_get_expr would: for
-// the texts of DEFAULT and CHECK. It can be parsed again.
+// Format returns the SQL text of an expression in the style of PostgreSQL's pg_get_expr. It is used for DEFAULT and
+// CHECK expressions, and the result can be parsed again.
 func Format(e Expr) string {
 	p := &printer{}
 	p.expr(e)
 	return p.b.String()
 }
 
-// excerptBytes is about how long an Excerpt is at most.
+// excerptBytes is the approximate maximum length of an Excerpt.
 const excerptBytes = 64 << 10
 
-// Excerpt is Format for people: what is too long to be read ends with "...".
+// Excerpt is like Format, but for display only. It truncates a very long text and ends it with "...".
 func Excerpt(e Expr) string {
 	p := &printer{excerpt: true}
 	p.expr(e)
 	return p.b.String()
 }
 
-// Definition writes an expression of a table's definition as PostgreSQL 15's pg_get_expr does; pretty
-// leaves out what is needless, as psql's \\d wants it. names has the names of users' types.
+// Definition returns the text of an expression in a table definition, as PostgreSQL 15's pg_get_expr does. If
+// pretty is true, it omits unnecessary parentheses, as psql's \d requests. names supplies the names of user-defined
+// types.
 func Definition(e Expr, pretty bool, names datum.Names) string {
 	p := &printer{definition: true, pretty: pretty, names: names}
 	p.expr(written(e))
 	return p.b.String()
 }
 
-// Argument is a pretty Definition that also has the casts around it which nobody wrote.
+// DefinitionWithCasts is like Definition with pretty set, but it also prints the implicit casts around the
+// expression.
 func Argument(e Expr, names datum.Names) string {
 	p := &printer{definition: true, pretty: true, names: names}
 	p.expr(e)
 	return p.b.String()
 }
 
-// Verbatim says what a ready text is, and so where it needs parentheses. It stands as the name of a column's relation; no real one has such a name.
+// VerbatimKind classifies preformatted SQL text, which determines when the text needs parentheses. It is stored in
+// Column.Relation, and no real relation can have the same name.
 type Verbatim string
 
-// The kinds of ready texts.
+// The kinds of preformatted text.
 const (
-	VerbatimColumn Verbatim = verbatim + "column" // nowhere
-	VerbatimCall   Verbatim = verbatim + "call"   // before subscripts
-	VerbatimQuery  Verbatim = verbatim + "query"  // as an operand, too
+	VerbatimColumn Verbatim = verbatim + "column" // never needs parentheses
+	VerbatimCall   Verbatim = verbatim + "call"   // needs parentheses before a subscript
+	VerbatimQuery  Verbatim = verbatim + "query"  // needs parentheses before a subscript and as an operand
 
 	verbatim = "\x00"
 )
 
-// NewVerbatim makes a column that is written as a text says.
+// NewVerbatim returns a column reference that is printed as text, without quoting.
 func NewVerbatim(index int, t datum.Type, text string, kind Verbatim) Expr {
 	e := NewColumn(index, t, text)
 	e.Of = string(kind)
 	return e
 }
 
-// written is an expression without the casts that nobody wrote, to the type of the column that it is for.
+// stripImplicitCasts removes the outermost casts that the user did not write, such as the cast to a target column's
+// type.
 func written(e Expr) Expr {
 	for {
 		c, ok := e.(*Cast)
@@ -74,12 +78,12 @@ func written(e Expr) Expr {
 type printer struct {
 	b                  strings.Builder
 	definition, pretty bool
-	excerpt, cut       bool        // it may be cut, and has been
-	names              datum.Names // nil: types that users have made are numbers
+	excerpt, cut       bool        // whether the text may be truncated, and whether it has been
+	names              datum.Names // if nil, user-defined types are printed as numbers
 }
 
-// open and close write the parentheses around an operation, which are needless in a pretty text: there, it
-// is for the operation that it stands in to write them (operand).
+// open and close write the parentheses around an operation. They write nothing in pretty mode, in which the parent
+// adds parentheses if they are needed (see operand).
 func (p *printer) open() {
 	if !p.pretty {
 		p.put("(")
@@ -92,7 +96,7 @@ func (p *printer) close() {
 	}
 }
 
-// operand writes an expression that stands in an operation.
+// operand writes e as an operand of the parent expression in.
 func (p *printer) operand(e, in Expr) {
 	if !p.pretty || standsAlone(e, in) {
 		p.expr(e)
@@ -115,7 +119,7 @@ func (p *printer) operands(list []Expr, between string, in Expr) {
 	}
 }
 
-// standsAlone reports whether PostgreSQL writes an operand without parentheses.
+// standsAlone reports whether PostgreSQL prints e without parentheses when it is an operand of in.
 func standsAlone(e, in Expr) bool {
 	logic := func(e Expr) bool {
 		switch e.(type) {
@@ -154,7 +158,7 @@ func standsAlone(e, in Expr) bool {
 
 func isNot(e Expr) bool { _, not := e.(*Not); return not }
 
-// strength is 1 for + and -, 2 for *, / and %, and 0 for other operators.
+// operatorPrecedence returns 1 for + and -, 2 for *, / and %, and 0 for other operators.
 func strength(c *Call) int {
 	if len(c.Args) != 2 || len(c.Op) != 1 {
 		return 0
@@ -226,7 +230,7 @@ func (e *Const) format(p *printer) {
 			p.put(text)
 			return
 		}
-		if p.definition && text[0] >= '0' && text[0] <= '9' { // it was written as an integer
+		if p.definition && text[0] >= '0' && text[0] <= '9' { // the user wrote it as an integer
 			p.open()
 			p.put(text)
 			p.close()
@@ -244,7 +248,8 @@ func (e *Const) format(p *printer) {
 	p.put(p.literal(text), "::", p.sqlType(typ))
 }
 
-// literal is a text in quotes. In a definition a backslash stands for itself, as standard_conforming_strings is on.
+// literal returns text as a quoted string literal. In a definition, backslashes are not escaped, because
+// standard_conforming_strings is on.
 func (p *printer) literal(text string) string {
 	if p.definition {
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
@@ -252,7 +257,7 @@ func (p *printer) literal(text string) string {
 	return QuoteLiteral(text)
 }
 
-// sqlType is a type's name as it can be parsed again.
+// sqlType returns the name of a type in a form that parses back to the same type.
 func (p *printer) sqlType(t datum.Type) string {
 	if p.names != nil && t.OfUser() {
 		return p.names.NameOf(datum.RegType, t.OID)
@@ -263,7 +268,7 @@ func (p *printer) sqlType(t datum.Type) string {
 	case datum.CharArray:
 		return "bpchar[]"
 	case datum.Bit:
-		return `"bit"` // a bare bit is bit(1)
+		return `"bit"` // unquoted bit means bit(1)
 	case datum.BitArray:
 		return `"bit"[]`
 	}
@@ -325,11 +330,13 @@ func (c *Call) format(p *printer) {
 	}
 }
 
-// ExtensionNames are names that also know in which schemas the functions and operators of extensions are.
+// ExtensionNames is an optional interface of datum.Names. It qualifies the functions and operators of extensions
+// with their schemas.
 type ExtensionNames interface {
-	// FunctionName is how a call names a function: with its schema where it would not be found without.
+	// FunctionName returns the name to print for a function. It is schema-qualified if the function would not be
+	// found otherwise.
 	FunctionName(name string) string
-	// OperatorName is the same for an operator of an extension.
+	// OperatorName is like FunctionName for an operator of an extension.
 	OperatorName(extension, name string) string
 }
 
@@ -340,7 +347,7 @@ func (p *printer) functionName(name string) string {
 	return QuoteIdent(name)
 }
 
-// operator names the operator that a function is behind.
+// operator returns the name to print for the operator that fn implements.
 func (p *printer) operator(name string, fn *Overload) string {
 	names, ok := p.names.(ExtensionNames)
 	switch {
@@ -357,7 +364,7 @@ func isConst(e Expr) bool {
 	return ok && !c.Value.IsNull()
 }
 
-// keyword tells functions that are written without parentheses.
+// isKeywordFunction reports whether a function is written as a keyword, without parentheses.
 func keyword(name string) bool {
 	switch name {
 	case "current_date", "current_timestamp", "current_time", "localtime", "localtimestamp",
@@ -429,7 +436,8 @@ func (e *Case) format(p *printer) {
 	p.put(" END")
 }
 
-// whenValue is what a WHEN compares the operand with.
+// whenValue returns the expression to print after WHEN: the value that the CASE operand is compared with, or the
+// condition if there is no operand.
 func whenValue(e *Case, w When) Expr {
 	if c, ok := w.Cond.(*Call); ok && e.Operand != nil && len(c.Args) == 2 {
 		return c.Args[1]
@@ -460,7 +468,7 @@ func (e *MinMax) format(p *printer) {
 }
 
 func (e *In) format(p *printer) {
-	if p.definition { // PostgreSQL keeps it as a comparison with an array
+	if p.definition { // PostgreSQL stores IN as a comparison with an array
 		p.open()
 		p.operand(e.Left, e)
 		if e.Not {
@@ -487,7 +495,8 @@ func (e *In) format(p *printer) {
 	p.put("))")
 }
 
-// varchars are the literals that a varchar is compared with, of that type as PostgreSQL reads them; nil for any other list.
+// varchars returns the list with its literals retyped as varchar, which is how PostgreSQL reads them if the left
+// operand is a varchar. It returns nil if the left operand is not a varchar or an element is not a text literal.
 func (e *In) varchars() (list []Expr) {
 	if base(written(e.Left).Type()) != datum.Varchar {
 		return nil
@@ -524,7 +533,7 @@ func (e *ArrayExpr) format(p *printer) {
 	}
 }
 
-// subscripted writes an array that subscripts follow.
+// subscripted writes the array expression that precedes a subscript.
 func (p *printer) subscripted(e Expr) {
 	c, bare := e.(*Column)
 	bare = bare && p.definition && Verbatim(c.Of) != VerbatimCall && Verbatim(c.Of) != VerbatimQuery

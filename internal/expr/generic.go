@@ -5,10 +5,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// generics is what the polymorphic types of one call stand for.
+// polymorphicTypes holds the actual types of the polymorphic types in one call.
 type generics struct {
-	elem, array         datum.Type // anyelement and anyarray; zero where not used
-	compElem, compArray datum.Type // anycompatible and its array
+	elem, array         datum.Type // anyelement and anyarray; zero if unused
+	compElem, compArray datum.Type // anycompatible and anycompatiblearray
 }
 
 func (g *generics) substitute(t datum.Type) datum.Type {
@@ -25,9 +25,8 @@ func (g *generics) substitute(t datum.Type) datum.Type {
 	return t
 }
 
-// bindGenerics finds what the polymorphic types stand for, and with them the
-// types to which the arguments are coerced (PostgreSQL's
-// enforce_generic_type_consistency).
+// resolvePolymorphic determines the actual types of a call's polymorphic types, and returns the types to which the
+// arguments must be coerced. It corresponds to PostgreSQL's enforce_generic_type_consistency.
 func bindGenerics(args, declared []datum.Type) ([]datum.Type, *generics, error) {
 	g := &generics{}
 	if err := g.bindElements(args, declared); err != nil {

@@ -1,9 +1,11 @@
 package expr
 
-// Index finds expressions that are equal to known ones. The zero value is ready for use.
+// PositionMap maps expressions to positions, and looks them up by structural equality. The zero value is ready for
+// use.
 type Index struct {
-	places map[string]int // by encoding
-	// shapes has those of the known ones: others need not be encoded. Nor are large ones, until one of their shape is looked for.
+	places map[string]int // keyed by the expression's encoding
+	// shapes has an entry for the shape of every added expression, so Find does not need to encode an expression of
+	// any other shape. Large expressions wait here unencoded until an expression of the same shape is looked up.
 	shapes map[shape][]placed
 }
 
@@ -22,7 +24,7 @@ func shapeOf(e Expr) shape {
 	return shape{x.depth, x.nodes}
 }
 
-// Add makes an expression known under a place.
+// Add records the position of an expression.
 func (x *Index) Add(e Expr, place int) {
 	if x.places == nil {
 		x.places, x.shapes = map[string]int{}, map[shape][]placed{}
@@ -35,7 +37,7 @@ func (x *Index) Add(e Expr, place int) {
 	x.places[string(Append(nil, e))], x.shapes[s] = place, nil
 }
 
-// Find returns the place of an equal expression.
+// Find returns the position of an expression that is equal to e.
 func (x *Index) Find(e Expr) (place int, ok bool) {
 	s := shapeOf(e)
 	large, ok := x.shapes[s]
@@ -49,14 +51,15 @@ func (x *Index) Find(e Expr) (place int, ok bool) {
 	return place, ok
 }
 
-// List is a list of expressions in which one is found without being compared with all. Who has it may append to Exprs.
+// IndexedList is a list of expressions that can be searched without a linear scan. The owner may append to Exprs
+// directly.
 type List struct {
 	Exprs   []Expr
 	index   Index
-	indexed int // of Exprs
+	indexed int // number of Exprs that have been added to index
 }
 
-// Find returns the place of the first expression that is the Same; -1 if there is none.
+// Find returns the position of the first expression that is the Same as e, or -1 if there is none.
 func (l *List) Find(e Expr) int {
 	for ; l.indexed < len(l.Exprs); l.indexed++ {
 		if _, known := l.index.Find(l.Exprs[l.indexed]); !known {
@@ -69,7 +72,7 @@ func (l *List) Find(e Expr) int {
 	return -1
 }
 
-// Place is Find that appends an expression which is not there.
+// FindOrAppend returns the position of e in the list, appending it first if it is not present.
 func (l *List) Place(e Expr) int {
 	if i := l.Find(e); i >= 0 {
 		return i

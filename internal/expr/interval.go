@@ -31,11 +31,11 @@ func intervalNeg(a datum.Datum) (datum.Datum, error) {
 	return intervalOf(-int64(x.Months), -int64(x.Days), -x.Micros, x.Micros == math.MinInt64)
 }
 
-// roundMicros rounds seconds to what an interval can hold.
+// roundMicros rounds x to six decimal places, the precision of an interval's seconds.
 func roundMicros(x float64) float64 { return math.RoundToEven(x*microSecond) / microSecond }
 
-// scaleInterval multiplies by by (each part is scaled by it), and hands the
-// fractions of months and days down to the next smaller part.
+// scaleInterval applies the scaling function by to each field of an interval. Fractional months and days cascade to
+// the next smaller field.
 func scaleInterval(x datum.IntervalValue, by func(float64) float64) (datum.Datum, error) {
 	months, days := by(float64(x.Months)), by(float64(x.Days))
 	bad := func(f float64) bool { return math.IsNaN(f) || f > math.MaxInt32 || f < math.MinInt32 }
@@ -114,7 +114,7 @@ func justifyInterval(a datum.Datum) (datum.Datum, error) {
 	return intervalOf(months, days, micros, false)
 }
 
-// age is the difference of two timestamps in years, months, days and time.
+// age returns the difference of two timestamps in years, months, days and time.
 func age(a, b datum.Datum) (datum.Datum, error) { return ageOf(a.Int(), b.Int()) }
 
 func ageTZ(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
@@ -148,7 +148,7 @@ func ageOf(x, y int64) (datum.Datum, error) {
 	return intervalOf(months, days, micros, false)
 }
 
-// makeInterval is make_interval(years, months, weeks, days, hours, mins, secs).
+// makeInterval implements make_interval(years, months, weeks, days, hours, mins, secs).
 func makeInterval(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	var n [6]int64
 	secs := 0.0
@@ -178,7 +178,7 @@ func makeDate(a, b, c datum.Datum) (datum.Datum, error) {
 	return dateOf(days)
 }
 
-// calendar is the date of year (negative: BC), month and day.
+// daysFromYMD returns the day number of a year, month and day. A negative year is BC.
 func calendar(y, m, d int64) (int64, error) {
 	bad := pgerror.New(pgerror.DatetimeFieldOverflow, "date field value out of range: %d-%02d-%02d", y, m, d)
 	if y == 0 || m < 1 || m > 12 || d < 1 || y > 5874897 || y < -4714 {
@@ -241,7 +241,7 @@ func makeTimestampTZ(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return timestampTZOf(checkTimestamp(z.UTC(local)))
 }
 
-// overlaps is (s1, e1) OVERLAPS (s2, e2), three-valued.
+// overlaps implements (s1, e1) OVERLAPS (s2, e2) with three-valued logic.
 func overlaps(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	s1, e1, s2, e2 := a[0], a[1], a[2], a[3]
 	order := func(s, e datum.Datum) (datum.Datum, datum.Datum, bool) {
@@ -279,7 +279,7 @@ func overlaps(_ *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(false), nil
 }
 
-// overlapsInterval is OVERLAPS where an end may be given as a length.
+// overlapsInterval implements the forms of OVERLAPS in which an end is given as an interval from the start.
 func overlapsInterval(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	b := [4]datum.Datum{a[0], a[1], a[2], a[3]}
 	for i := 1; i < 4; i += 2 {
@@ -307,7 +307,7 @@ func overlapsInterval(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return overlaps(env, c, b[:])
 }
 
-// dateBin is date_bin(stride, source, origin).
+// dateBin implements date_bin(stride, source, origin).
 func dateBin(stride, source, origin datum.Datum) (datum.Datum, error) {
 	v, ts, from := stride.Interval(), source.Int(), origin.Int()
 	switch {

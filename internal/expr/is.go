@@ -11,10 +11,11 @@ type IsNull struct {
 	ext extent
 }
 
-// Truth is what a BoolTest asks for. It is in stored expressions: append only.
+// TruthValue is the value that a BoolTest tests for. The values are stored in encoded expressions, so add new ones
+// only at the end.
 type Truth uint8
 
-// The truths.
+// The truth values.
 const (
 	IsTrue Truth = iota
 	IsFalse
@@ -32,7 +33,7 @@ type BoolTest struct {
 	ext   extent
 }
 
-// IsDistinct is IS [NOT] DISTINCT FROM: Eq compares what is not NULL.
+// IsDistinct is IS [NOT] DISTINCT FROM. Eq compares the operands if neither is NULL.
 type IsDistinct struct {
 	Left, Right Expr
 	Eq          *Overload
@@ -41,8 +42,8 @@ type IsDistinct struct {
 	eq          *Call
 }
 
-// NewIsNull asks whether a value is NULL (not: is not); of a row, whether all its fields are. It leaves the type of a
-// literal or parameter open.
+// NewIsNull builds arg IS NULL, or arg IS NOT NULL if not is true. For a row, the test applies to all of its
+// fields. An untyped literal or parameter remains untyped.
 func NewIsNull(arg Expr, not bool) (Expr, error) {
 	d, err := below(arg)
 	if err != nil {
@@ -51,7 +52,7 @@ func NewIsNull(arg Expr, not bool) (Expr, error) {
 	return &IsNull{Arg: arg, Not: not, ext: d}, nil
 }
 
-// NewBoolTest asks whether a condition is true, false or unknown.
+// NewBoolTest builds arg IS [NOT] TRUE, FALSE or UNKNOWN.
 func NewBoolTest(arg Expr, truth Truth, not bool) (Expr, error) {
 	what := "IS "
 	if not {
@@ -68,7 +69,7 @@ func NewBoolTest(arg Expr, truth Truth, not bool) (Expr, error) {
 	return &BoolTest{Arg: arg, Truth: truth, Not: not, ext: d}, nil
 }
 
-// NewIsDistinct compares two values so that NULL equals NULL.
+// NewIsDistinct builds l IS [NOT] DISTINCT FROM r, which treats two NULLs as equal.
 func NewIsDistinct(l, r Expr, not bool) (Expr, error) {
 	fn, args, err := resolveOperator("=", l, r)
 	if err != nil {
@@ -94,7 +95,7 @@ func (*BoolTest) Type() datum.Type { return datum.Bool }
 // Type returns boolean.
 func (*IsDistinct) Type() datum.Type { return datum.Bool }
 
-// Eval is never NULL.
+// Eval returns true or false, never NULL.
 func (e *IsNull) Eval(env *Env) (datum.Datum, error) {
 	v, err := e.Arg.Eval(env)
 	if err != nil {
@@ -106,7 +107,7 @@ func (e *IsNull) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(v.IsNull() != e.Not), nil
 }
 
-// Eval is never NULL.
+// Eval returns true or false, never NULL.
 func (e *BoolTest) Eval(env *Env) (datum.Datum, error) {
 	v, err := e.Arg.Eval(env)
 	if err != nil {
@@ -119,7 +120,7 @@ func (e *BoolTest) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(is != e.Not), nil
 }
 
-// Eval is never NULL.
+// Eval returns true or false, never NULL.
 func (e *IsDistinct) Eval(env *Env) (datum.Datum, error) {
 	l, err := e.Left.Eval(env)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// json returns what was written, which is valid JSON, as a json or jsonb.
+// json returns the written text, which must be valid JSON, as a json value, or as a jsonb value if binary is true.
 func (w *writer) json(binary bool) (datum.Datum, error) {
 	s := w.string()
 	if w.err != nil {
@@ -21,10 +21,10 @@ func (w *writer) json(binary bool) (datum.Datum, error) {
 	return w.env.parse(s, datum.JSONB)
 }
 
-// viewJSON is datum.ViewJSON; what is read through it is spent.
+// viewJSON is like datum.ViewJSON, but reads through the view are charged to e.
 func (e *Env) viewJSON(d datum.Datum) datum.JSONValue { return datum.ViewJSON(d).Metered(e) }
 
-// view makes a value of a part of another of the same type.
+// jsonDatumLike converts v to a datum of the same type (json or jsonb) as like.
 func view(v datum.JSONValue, like datum.Datum) datum.Datum {
 	if like.Kind() == datum.KindJSONB {
 		return datum.NewJSONB(v.Raw())
@@ -32,7 +32,8 @@ func view(v datum.JSONValue, like datum.Datum) datum.Datum {
 	return datum.NewJSON(v.Raw())
 }
 
-// got is what an operator returns for a part that was found.
+// jsonLookupResult returns the result of an extraction operator that looked up v in from. The result is NULL if ok
+// is false, text if asText is true, and otherwise has the type of from.
 func got(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, error) {
 	if !ok {
 		return datum.Datum{}, nil
@@ -47,7 +48,7 @@ func got(v datum.JSONValue, ok, asText bool, from datum.Datum) (datum.Datum, err
 	return text(s)
 }
 
-// jsonField is -> and ->> with a name.
+// jsonField implements -> and ->> with a field name.
 func jsonField(asText bool) costly2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		v, ok := env.viewJSON(a).Field(b.Text())
@@ -55,11 +56,11 @@ func jsonField(asText bool) costly2 {
 	}
 }
 
-// jsonElement is -> and ->> with an index.
+// jsonElement implements -> and ->> with an array index.
 func jsonElement(asText bool) costly2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		v, at := env.viewJSON(a), int(b.Int())
-		if a.Kind() == datum.KindJSONB && scalar(v) { // to PostgreSQL an array of one
+		if a.Kind() == datum.KindJSONB && scalar(v) { // PostgreSQL treats a jsonb scalar as a one-element array
 			return got(v, at == 0 || at == -1, asText, a)
 		}
 		v, ok := v.Element(at)
@@ -67,7 +68,7 @@ func jsonElement(asText bool) costly2 {
 	}
 }
 
-// jsonExtractPath is #> and #>>, and json_extract_path with its path as arguments.
+// jsonExtractPath implements #> and #>>, and json_extract_path, which takes the path as separate arguments.
 func jsonExtractPath(asText bool) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		path := a[1:]
@@ -133,7 +134,7 @@ func jsonArrayLength(env *Env, a datum.Datum) (datum.Datum, error) {
 	return datum.Datum{}, jsonError("cannot get array length of a scalar")
 }
 
-// scalar reports whether a value is neither object nor array.
+// isJSONScalar reports whether a value is neither an object nor an array.
 func scalar(v datum.JSONValue) bool {
 	return v.Kind() != datum.JSONObject && v.Kind() != datum.JSONArrayKind
 }
@@ -142,7 +143,7 @@ func sameScalar(a, b datum.JSONValue) bool {
 	return a.Kind() == b.Kind() && datum.Equal(datum.NewJSONB(a.Raw()), datum.NewJSONB(b.Raw()))
 }
 
-// jsonContains is @>.
+// jsonContains implements @>.
 func jsonContains(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	c := containment{env}
 	found := c.containsTop(env.viewJSON(a), env.viewJSON(b))
@@ -151,11 +152,11 @@ func jsonContains(env *Env, a, b datum.Datum) (datum.Datum, error) {
 
 func jsonContained(env *Env, a, b datum.Datum) (datum.Datum, error) { return jsonContains(env, b, a) }
 
-// containment is one @>, which may compare every element of an array with every one of
-// another.
+// containmentCheck holds the state of one evaluation of @>. The work is charged to env, because every element of
+// one array may be compared with every element of another.
 type containment struct{ env *Env }
 
-// containsTop lets an array contain a bare scalar, at the top alone.
+// containsTop is like contains for top-level values. Only at the top level can an array contain a bare scalar.
 func (c *containment) containsTop(a, b datum.JSONValue) bool {
 	if a.Kind() == datum.JSONArrayKind && scalar(b) {
 		return c.hasElement(a, b)
@@ -251,7 +252,7 @@ func jsonExistsAll(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(true), nil
 }
 
-// jsonValue writes a value of a type as JSON.
+// jsonValue writes a value of type t as JSON.
 func (w *writer) jsonValue(v datum.Datum, t datum.Type) {
 	if v.IsNull() {
 		w.write("null")
@@ -296,7 +297,7 @@ func numberText(v datum.Datum) bool {
 	return true
 }
 
-// isoText is a date or timestamp with a T between date and time.
+// isoText returns a date or timestamp in ISO 8601 format, with a T between the date and the time.
 func isoText(env *Env, v datum.Datum, t datum.Type) string {
 	iso := datum.Format{}
 	if env.Format != nil {
@@ -336,7 +337,8 @@ func (w *writer) jsonArray(a *datum.Array, t datum.Type, newline string) {
 	w.byte(']')
 }
 
-// jsonDims writes the outermost of several dimensions. newline stands between its elements.
+// jsonDims writes a multidimensional array as nested JSON arrays. newline is written between the elements of the
+// outermost dimension.
 func (w *writer) jsonDims(elem datum.Type, dims []datum.Dim, elems []datum.Datum, newline string) {
 	w.byte('[')
 	n := int(dims[0].Len)
@@ -434,7 +436,8 @@ func (w *writer) jsonField(name datum.Datum, nameType datum.Type, v datum.Datum,
 	w.jsonValue(v, t)
 }
 
-// jsonObject is json_object of pairs in one array, or of keys and values in two.
+// jsonObject implements json_object, which takes either one array of key-value pairs or separate arrays of keys and
+// values.
 func jsonObject(binary bool) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		keys := a[0].Array().Elems
@@ -474,7 +477,7 @@ func jsonObject(binary bool) fnx {
 	}
 }
 
-// jsonObjectDims refuses arrays of other dimensions than json_object takes.
+// jsonObjectDims rejects arrays whose dimensions json_object does not accept.
 func jsonObjectDims(a []datum.Datum) error {
 	dims := a[0].Array().Dims
 	switch {
@@ -486,7 +489,7 @@ func jsonObjectDims(a []datum.Datum) error {
 	return nil
 }
 
-// jsonAgg gathers json_agg and json_object_agg.
+// jsonAgg is the accumulator for json_agg, json_object_agg and their jsonb versions.
 type jsonAgg struct {
 	w      writer
 	types  [2]datum.Type

@@ -5,9 +5,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Set-returning functions of JSON are arrays whose elements become rows. The functions here are for who binds a statement.
+// Set-returning JSON functions are implemented as functions that return an array, whose elements become the rows.
+// The functions in this file are called only by the binder.
 
-// IsInternal reports whether a function is one that no client can call.
+// IsInternal reports whether name is an internal function that clients cannot call.
 func IsInternal(name string) bool {
 	switch name {
 	case "json_elements", "json_elements_text", "json_keys", "json_names", "json_values", "json_texts",
@@ -19,7 +20,7 @@ func IsInternal(name string) bool {
 	return false
 }
 
-// jsonMembers is what jsonList takes of the members of a value.
+// jsonMemberPart selects whether jsonList returns the names, the JSON values or the text values of the members.
 type jsonMembers uint8
 
 const (
@@ -28,8 +29,9 @@ const (
 	memberTexts
 )
 
-// jsonList makes an array of the members of a JSON array, or of an object. otherwise and scalar are the
-// errors of values of other kinds.
+// jsonList returns a function that converts the members of a JSON array or object, depending on kind, to a SQL
+// array. ofScalar is the error message for a scalar argument, and otherwise is the message for the wrong kind of
+// container.
 func jsonList(kind datum.JSONKind, take jsonMembers, otherwise, ofScalar string) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		v := env.viewJSON(a[0])
@@ -65,7 +67,8 @@ func jsonList(kind datum.JSONKind, take jsonMembers, otherwise, ofScalar string)
 	}
 }
 
-// jsonObjects makes an array of the objects of a JSON array; name is the function that wants them.
+// jsonObjects returns a function that converts a JSON array of objects to a SQL array. name is the SQL function to
+// mention in error messages.
 func jsonObjects(name string) fnx {
 	list := jsonList(datum.JSONArrayKind, memberValues, "cannot call "+name+" on a non-array", "cannot call "+name+" on a scalar")
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -82,7 +85,7 @@ func jsonObjects(name string) fnx {
 	}
 }
 
-// jsonRecord is an object whose fields become columns.
+// jsonRecord checks that its argument is an object, whose fields will become columns, and returns it unchanged.
 func jsonRecord(env *Env, a datum.Datum) (datum.Datum, error) {
 	switch v := env.viewJSON(a); {
 	case v.Kind() == datum.JSONObject:
@@ -93,14 +96,15 @@ func jsonRecord(env *Env, a datum.Datum) (datum.Datum, error) {
 	return datum.Datum{}, jsonError("cannot call populate_composite on an array")
 }
 
-// jsonFieldOf is -> without the null that JSON has.
+// jsonFieldOf is like ->, but returns SQL NULL for a JSON null.
 func jsonFieldOf(env *Env, a, name datum.Datum) (datum.Datum, error) {
 	v, ok := env.viewJSON(a).Field(name.Text())
 	return got(v, ok && v.Kind() != datum.JSONNull, false, a)
 }
 
-// jsonArray makes an array of the JSON array that a field of an object is: of its texts, or of its values. It has as many
-// dimensions as arrays begin it.
+// jsonArray returns a function that converts the JSON array in a field of an object to a SQL array. The elements
+// are text if asText is true, and JSON values otherwise. The nesting depth of the first element determines the
+// number of dimensions.
 func jsonArray(asText bool) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		v, ok := env.viewJSON(a[0]).Field(a[1].Text())
@@ -139,7 +143,8 @@ func jsonArray(asText bool) fnx {
 	}
 }
 
-// jsonElements calls f for the elements of an array of some dimensions.
+// jsonElements calls f for each innermost element of a nested JSON array, and checks that the array has the
+// dimensions dims.
 func jsonElements(env *Env, v datum.JSONValue, dims []datum.Dim, f func(datum.JSONValue) error) (err error) {
 	if v.Kind() != datum.JSONArrayKind {
 		return pgerror.New(pgerror.InvalidTextRepresentation, "expected JSON array")
@@ -159,7 +164,8 @@ func jsonElements(env *Env, v datum.JSONValue, dims []datum.Dim, f func(datum.JS
 	return err
 }
 
-// jsonLists are the functions behind json_array_elements and its like.
+// jsonLists returns the internal functions that implement json_array_elements and the other set-returning
+// functions.
 func jsonLists() []fun {
 	return []fun{
 		{90132, "json_elements", "json", "_json", "", jsonList(datum.JSONArrayKind, memberValues, "cannot call json_array_elements on a non-array", "cannot call json_array_elements on a scalar")},

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// jsonWriter writes objects and arrays in the form of a jsonb's text.
+// jsonWriter writes objects and arrays in the text format of jsonb.
 type jsonWriter struct {
 	writer
 	first bool
@@ -52,13 +52,13 @@ func (w *jsonWriter) element(raw string) {
 
 func (w *jsonWriter) result() (datum.Datum, error) { return w.json(true) }
 
-// jsonConcat is ||.
+// jsonConcat implements jsonb || jsonb.
 func jsonConcat(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	x, y := env.viewJSON(a), env.viewJSON(b)
 	w := newJSONWriter(env)
 	if x.Kind() == datum.JSONObject && y.Kind() == datum.JSONObject {
 		w.open('{')
-		for _, o := range []datum.JSONValue{x, y} { // the last of a name wins
+		for _, o := range []datum.JSONValue{x, y} { // the last of duplicate keys wins
 			for k, v := range o.Fields() {
 				w.field(k, v.Raw())
 			}
@@ -80,7 +80,7 @@ func jsonConcat(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return w.result()
 }
 
-// jsonDelete is - with a name, or with names.
+// jsonDelete implements jsonb - text and jsonb - text[].
 func jsonDelete(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	keys := map[string]bool{}
 	if b.Kind() == datum.KindArray {
@@ -120,7 +120,7 @@ func jsonDelete(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return w.result()
 }
 
-// jsonDeleteIndex is - with an index.
+// jsonDeleteIndex implements jsonb - integer.
 func jsonDeleteIndex(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	v := env.viewJSON(a)
 	switch v.Kind() {
@@ -147,7 +147,7 @@ func jsonDeleteIndex(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return w.result()
 }
 
-// change is what jsonb_set and its kin do at the end of a path.
+// pathChangeMode is the change that jsonb_set and related functions make at the end of a path.
 type change uint8
 
 const (
@@ -156,7 +156,7 @@ const (
 	changeInsertBefore
 	changeInsertAfter
 	changeDelete
-	changeAssign // as an UPDATE of an element does: what is missing on the way is made
+	changeAssign // subscript assignment in UPDATE; creates missing parts of the path
 )
 
 type pathChange struct {
@@ -186,7 +186,7 @@ func jsonDeletePath(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return changePath(env, a, b, "", changeDelete)
 }
 
-// jsonSetLax is jsonb_set_lax: what a NULL value does is an argument.
+// jsonSetLax implements jsonb_set_lax, whose last argument selects how a NULL new value is treated.
 func jsonSetLax(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[0].IsNull() || a[1].IsNull() || len(a) > 3 && a[3].IsNull() {
 		return datum.Datum{}, nil
@@ -236,7 +236,7 @@ func changePath(env *Env, target, path datum.Datum, value string, how change) (d
 	return p.w.result()
 }
 
-// write writes a value in which the rest of the path, from level on, is changed.
+// write writes v with the change applied at path[level:].
 func (p *pathChange) write(v datum.JSONValue, level int) error {
 	if p.path[level].IsNull() {
 		return pgerror.New(pgerror.NullValueNotAllowed, "path element at position %d is null", level+1)
@@ -334,7 +334,7 @@ func (p *pathChange) array(v datum.JSONValue, level int) error {
 	return nil
 }
 
-// element writes the element that the path names.
+// element writes the array element that the path selects, with the change applied.
 func (p *pathChange) element(e datum.JSONValue, level int, last bool) error {
 	if !last {
 		p.w.separate()
@@ -353,7 +353,7 @@ func (p *pathChange) element(e datum.JSONValue, level int, last bool) error {
 	return nil
 }
 
-// jsonStripNulls drops the fields of objects that are null.
+// jsonStripNulls removes all object fields whose value is null.
 func jsonStripNulls(env *Env, a datum.Datum) (datum.Datum, error) {
 	w := writer{env: env}
 	w.stripNulls(env.viewJSON(a))
@@ -440,7 +440,7 @@ func (w *writer) pretty(v datum.JSONValue, level int) {
 	}
 }
 
-// pathIndex reads an element of a path as the index of an array.
+// pathIndex parses a path element as an array index.
 func pathIndex(element datum.Datum) (int64, error) {
 	if len(element.Text()) > pieceBytes {
 		return 0, strconv.ErrSyntax

@@ -12,14 +12,14 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// compiledPath is a path with its regular expressions.
+// compiledPath is a parsed jsonpath together with its compiled regular expressions.
 type compiledPath struct {
 	source  string
 	path    *jsonpath.Path
 	regexes map[*jsonpath.Node]*regex.Regexp
 }
 
-// pathFor reads a path, or takes the one that the call saw last.
+// pathFor returns the compiled jsonpath for source, using the call's cached pattern if it matches.
 func pathFor(env *Env, c *Call, source string) (*compiledPath, error) {
 	if p := c.kept(); p != nil && p.path != nil && p.path.source == source {
 		return p.path, nil
@@ -64,19 +64,20 @@ func (p *compiledPath) compile(n *jsonpath.Node) error {
 	return nil
 }
 
-// pathSearch is what finds the items of a path.
+// pathEvaluator evaluates a jsonpath against one JSON value.
 type pathSearch struct {
 	*compiledPath
 	env     *Env
 	vars    datum.JSONValue
 	root    datum.JSONValue
-	current datum.JSONValue // @
-	size    int             // of the array that subscripts are for
-	// lenient says that what is missing is no error: in lax mode, and behind .**.
+	current datum.JSONValue // the value of @
+	size    int             // length of the array being subscripted, for the keyword last
+	// lenient is true if a missing member or element is not an error. That is the case in lax mode and after the
+	// .** accessor.
 	lenient bool
 }
 
-// pathError is an error of a path and its values: those that are silent do not tell it.
+// pathError is an error caused by applying a path to unsuitable values. Silent mode suppresses these errors.
 type pathError struct{ cause *pgerror.Error }
 
 func (e pathError) Error() string { return e.cause.Error() }
@@ -87,7 +88,7 @@ func pathErrorf(code, format string, args ...any) error {
 	return pathError{pgerror.New(code, format, args...)}
 }
 
-// The SQLSTATEs of paths.
+// The SQLSTATEs of jsonpath errors.
 const (
 	invalidSubscript  = "22033"
 	nonNumericItem    = "22036"
@@ -98,13 +99,13 @@ const (
 	objectNotFound    = "2203C"
 )
 
-// errFound ends a search that has found enough.
+// errStopSearch stops the evaluation once enough items have been found.
 var errFound = errors.New("found")
 
-// found is what gets the items that are found; an error ends the search.
+// itemCallback receives each item that a path produces. Returning an error stops the evaluation.
 type found func(v datum.JSONValue) error
 
-// pathCall begins a search with the arguments of a function: value, path, variables, silent.
+// pathCall creates an evaluator from the arguments of a jsonpath function: target, path, vars and silent.
 func pathCall(env *Env, c *Call, a []datum.Datum) (s *pathSearch, silent bool, err error) {
 	p, err := pathFor(env, c, a[1].Text())
 	if err != nil {
@@ -121,7 +122,7 @@ func pathCall(env *Env, c *Call, a []datum.Datum) (s *pathSearch, silent bool, e
 	return s, len(a) > 3 && a[3].Bool(), nil
 }
 
-// all returns the items that the path finds, at most so many; 0: all.
+// all returns the items that the path produces, up to the given limit. A limit of 0 returns all items.
 func (s *pathSearch) all(most int) (list []datum.JSONValue, err error) {
 	err = s.items(s.path.Root, s.root, func(v datum.JSONValue) error {
 		if list, err = s.add(list, v); err == nil && len(list) == most {
@@ -135,20 +136,21 @@ func (s *pathSearch) all(most int) (list []datum.JSONValue, err error) {
 	return list, err
 }
 
-// add appends an item, for whose memory it asks.
+// add appends v to list, reserving memory if the list has to grow.
 func (s *pathSearch) add(list []datum.JSONValue, v datum.JSONValue) ([]datum.JSONValue, error) {
 	if len(list) == cap(list) {
 		if len(list) > maxElements {
 			return list, tooManyElements()
 		}
-		if err := s.env.reserve(int64(cap(list)) * 3 * 64); err != nil { // with what they were computed to
+		if err := s.env.reserve(int64(cap(list)) * 3 * 64); err != nil { // includes an allowance for computed values
 			return list, err
 		}
 	}
 	return append(list, v), nil
 }
 
-// exists reports whether the path finds something. In strict mode all has to be free of errors.
+// exists reports whether the path produces any item. In strict mode it evaluates the whole path, so that every
+// error is detected.
 func (s *pathSearch) exists() (bool, error) {
 	most := 1
 	if s.path.Strict {
@@ -158,7 +160,8 @@ func (s *pathSearch) exists() (bool, error) {
 	return len(list) > 0, err
 }
 
-// hidden takes an error away that a silent search does not tell. What it had found until then counts.
+// suppressIfSilent returns nil instead of a pathError if silent is true. The items found before the error remain
+// valid.
 func hidden(err error, silent bool) error {
 	if _, ours := err.(pathError); ours && silent {
 		return nil
@@ -201,7 +204,7 @@ func jsonPathMatch(silently bool) fnx {
 	}
 }
 
-// jsonPathList is jsonb_path_query: an array of what it returns.
+// jsonPathList implements jsonb_path_query. It returns the result rows as an array.
 func jsonPathList(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	s, silent, err := pathCall(env, c, a)
 	if err != nil {
@@ -248,12 +251,12 @@ func jsonPathFirst(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewJSONB(list[0].Raw()), nil
 }
 
-// literal makes a value of JSON text.
+// literal returns the JSON value for the JSON text raw.
 func (s *pathSearch) literal(raw string) datum.JSONValue { return s.env.viewJSON(datum.NewJSONB(raw)) }
 
 func (s *pathSearch) number(n int) datum.JSONValue { return s.literal(strconv.Itoa(n)) }
 
-// next applies what follows a node to a value that it gives.
+// next applies the remainder of the path after n to v, an item that n produced.
 func (s *pathSearch) next(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	if n.Next == nil {
 		return yield(v)
@@ -261,12 +264,13 @@ func (s *pathSearch) next(n *jsonpath.Node, v datum.JSONValue, yield found) erro
 	return s.items(n.Next, v, yield)
 }
 
-// items gives what a node finds in a value. In lax mode an array stands for its elements where it is no operand.
+// items applies the path that starts at n to v, and calls yield for each resulting item. In lax mode, accessors
+// that do not expect an array are applied to its elements.
 func (s *pathSearch) items(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	return s.unwrapped(n, v, !s.path.Strict, yield)
 }
 
-// operand gives the values of an operand, which in lax mode are the elements of arrays.
+// operand calls yield for each value of an operand. In lax mode it unwraps arrays into their elements.
 func (s *pathSearch) operand(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	return s.items(n, v, func(x datum.JSONValue) error {
 		if x.Kind() == datum.JSONArrayKind && !s.path.Strict {
@@ -281,7 +285,7 @@ func (s *pathSearch) operand(n *jsonpath.Node, v datum.JSONValue, yield found) e
 	})
 }
 
-// elements applies a node to the elements of an array, which are not taken apart in turn.
+// elements applies n to each element of an array. It does not unwrap nested arrays.
 func (s *pathSearch) elements(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	for e := range v.Elements() {
 		if err := s.unwrapped(n, e, false, yield); err != nil {
@@ -348,7 +352,7 @@ func (s *pathSearch) unwrapped(n *jsonpath.Node, v datum.JSONValue, unwrap bool,
 	return s.next(n, s.literal([...]string{"false", "true", "null"}[is]), yield)
 }
 
-// member is .name, .* and ?().
+// member evaluates .name, .* and ?().
 func (s *pathSearch) member(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	object := v.Kind() == datum.JSONObject
 	switch {
@@ -385,7 +389,7 @@ func (s *pathSearch) member(n *jsonpath.Node, v datum.JSONValue, yield found) er
 	return pathErrorf(memberNotFound, "jsonpath member accessor can only be applied to an object")
 }
 
-// descend is .**: a value and all that is in it.
+// descend evaluates .**, which produces a value and all values nested in it.
 func (s *pathSearch) descend(n *jsonpath.Node, v datum.JSONValue, level int, yield found) error {
 	if err := s.env.Spend(callWork); err != nil {
 		return err
@@ -416,7 +420,7 @@ func (s *pathSearch) descend(n *jsonpath.Node, v datum.JSONValue, level int, yie
 	return nil
 }
 
-// wildcard is [*].
+// wildcard evaluates [*].
 func (s *pathSearch) wildcard(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	switch {
 	case v.Kind() == datum.JSONArrayKind:
@@ -434,7 +438,8 @@ func (s *pathSearch) wildcard(n *jsonpath.Node, v datum.JSONValue, yield found) 
 	return pathErrorf(arrayNotFound, "jsonpath wildcard array accessor can only be applied to an array")
 }
 
-// subscripts is [1, 3 to last]. In lax mode a value that is no array is one of itself.
+// subscripts evaluates an array accessor such as [1, 3 to last]. In lax mode, a value that is not an array is
+// treated as a one-element array.
 func (s *pathSearch) subscripts(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	list := []datum.JSONValue{v}
 	if v.Kind() == datum.JSONArrayKind {

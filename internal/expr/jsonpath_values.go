@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// single evaluates an operand that has to be one number.
+// single evaluates an operand that must produce exactly one number.
 func (s *pathSearch) single(n *jsonpath.Node, v datum.JSONValue, wrong string, code string, unwrap bool) (datum.Datum, error) {
 	evaluate := s.items
 	if unwrap {
@@ -37,7 +37,7 @@ func numberOf(v datum.JSONValue) (datum.Datum, error) {
 
 func numericText(d datum.Datum) string { return string(datum.AppendText(nil, d, datum.Numeric, nil)) }
 
-// computed is the result of a function of numbers, whose errors are those of the path.
+// numericResult converts the result of a numeric function to a JSON value. It turns a SQL error into a pathError.
 func (s *pathSearch) computed(d datum.Datum, err error) (datum.JSONValue, error) {
 	if e := pgerror.As(err); e != nil {
 		return datum.JSONValue{}, pathError{e}
@@ -87,7 +87,7 @@ func (s *pathSearch) arithmetic(n *jsonpath.Node, v datum.JSONValue, yield found
 	return s.next(n, x, yield)
 }
 
-// method is .type() and its like.
+// method evaluates an item method such as .type().
 func (s *pathSearch) method(n *jsonpath.Node, v datum.JSONValue, yield found) error {
 	kind := v.Kind()
 	only := func(code string, what string) error {
@@ -166,7 +166,7 @@ func (s *pathSearch) double(n *jsonpath.Node, v datum.JSONValue, yield found) er
 	return s.next(n, v, yield)
 }
 
-// truth is what a predicate is.
+// predicateResult is the three-valued result of a jsonpath predicate.
 type truth uint8
 
 const (
@@ -182,7 +182,7 @@ func truthOf(is bool) truth {
 	return isFalse
 }
 
-// predicate evaluates a condition. An error of the values makes it unknown.
+// predicate evaluates a condition. A pathError makes the result unknown.
 func (s *pathSearch) predicate(n *jsonpath.Node, v datum.JSONValue) (truth, error) {
 	switch n.Kind {
 	case jsonpath.And, jsonpath.Or:
@@ -218,7 +218,8 @@ func (s *pathSearch) predicate(n *jsonpath.Node, v datum.JSONValue) (truth, erro
 	return s.compared(n, v)
 }
 
-// known is a truth, unless an error has kept it from being known.
+// unknownOnPathError returns isUnknown if err is a pathError. Otherwise it returns its arguments, ignoring
+// errStopSearch.
 func (s *pathSearch) known(is truth, err error) (truth, error) {
 	if _, ours := err.(pathError); ours {
 		return isUnknown, nil
@@ -229,7 +230,7 @@ func (s *pathSearch) known(is truth, err error) (truth, error) {
 	return is, err
 }
 
-// compared tests each pair of the operands' values.
+// compareOperands applies a predicate to each pair of values of its two operands.
 func (s *pathSearch) compared(n *jsonpath.Node, v datum.JSONValue) (truth, error) {
 	var right []datum.JSONValue
 	if len(n.Args) > 1 {
@@ -264,7 +265,7 @@ func (s *pathSearch) compared(n *jsonpath.Node, v datum.JSONValue) (truth, error
 	return s.known(is, err)
 }
 
-// holds tests one pair.
+// comparePair applies a predicate to one pair of values.
 func (s *pathSearch) holds(n *jsonpath.Node, x, y datum.JSONValue) (truth, error) {
 	if err := s.env.Spend(callWork + int64(min(len(x.Raw()), len(y.Raw())))); err != nil {
 		return isUnknown, err
@@ -293,7 +294,7 @@ func (s *pathSearch) holds(n *jsonpath.Node, x, y datum.JSONValue) (truth, error
 	order := 0
 	switch a {
 	case datum.JSONBool:
-		order = len(y.Raw()) - len(x.Raw()) // false is less
+		order = len(y.Raw()) - len(x.Raw()) // "false" is longer than "true" and sorts first
 	case datum.JSONString:
 		p, _, err := x.Text()
 		if err != nil {

@@ -8,25 +8,25 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// liker matches one text against a pattern of LIKE, part by part: parts stand between
-// the %s. A search goes back to the last % alone.
+// likeMatcher matches a text against a LIKE pattern. It splits the pattern into parts at each % and matches them in
+// order, so it never backtracks past the last %.
 type liker struct {
 	env   *Env
-	bytes bool // of bytea: each byte is a character
+	bytes bool // true for bytea, in which each byte is a character
 }
 
-// likePart is a part of a pattern.
+// likePart is a section of a LIKE pattern between % wildcards.
 type likePart struct {
 	raw     string
-	ones    bool // it has a _
+	ones    bool // true if the part contains the _ wildcard
 	escapes bool
-	stop    bool // it ends with an escape character, which nothing follows
+	stop    bool // true if the pattern ends with a dangling escape character
 }
 
-// likeWork is what it costs to compare a character.
+// likeWork is the work charged for comparing one character.
 const likeWork = 4
 
-// cut takes the first part off a pattern; more says that a % follows it.
+// cut splits the first part off a pattern. more reports whether a % follows the part.
 func (l *liker) cut(pattern string) (part likePart, rest string, more bool) {
 	for i, steps := 0, 1; i < len(pattern); i, steps = i+1, steps+1 {
 		switch pattern[i] {
@@ -76,8 +76,8 @@ func (l *liker) match(s, pattern string) (bool, error) {
 	}
 }
 
-// stopped fails where the escape character at the end is reached, which needs a rest of
-// the text.
+// checkTrailingEscape returns an error if matching has reached a dangling escape character at the end of the
+// pattern. That happens only if some text remains.
 func (p *likePart) stopped(rest string) error {
 	if !p.stop || rest == "" {
 		return nil
@@ -85,7 +85,7 @@ func (p *likePart) stopped(rest string) error {
 	return pgerror.New(pgerror.InvalidEscapeSequence, "LIKE pattern must not end with escape character")
 }
 
-// literal is the text that a part without _ stands for.
+// literal returns the unescaped text of a part that has no _ wildcard.
 func (l *liker) literal(p *likePart) string {
 	if !p.escapes {
 		return p.raw
@@ -106,7 +106,7 @@ func (l *liker) literal(p *likePart) string {
 	return w.string()
 }
 
-// first is the first character of a text that is not empty, and its length.
+// first returns the first character of a non-empty text and its length in bytes.
 func (l *liker) first(s string) (rune, int) {
 	if l.bytes {
 		return rune(s[0]), 1
@@ -114,7 +114,7 @@ func (l *liker) first(s string) (rune, int) {
 	return utf8.DecodeRuneInString(s)
 }
 
-// begins returns the length of a part at the beginning of a text; -1 where it is not there.
+// begins returns the length of the prefix of s that matches a part, or -1 if there is no match.
 func (l *liker) begins(s string, p *likePart) int {
 	if !p.ones {
 		if literal := l.literal(p); strings.HasPrefix(s, literal) {
@@ -142,7 +142,7 @@ func (l *liker) begins(s string, p *likePart) int {
 		}
 		at += n
 	}
-	_ = l.env.Spend(count * likeWork) // who goes on will hear of it
+	_ = l.env.Spend(count * likeWork) // the next Spend returns the error again
 	return at
 }
 
@@ -152,7 +152,7 @@ func (l *liker) ends(s string, p *likePart) bool {
 		return strings.HasSuffix(s, l.literal(p))
 	}
 	at := len(s)
-	for raw, count := p.raw, 0; raw != ""; count++ { // back by as many characters as the part has
+	for raw, count := p.raw, 0; raw != ""; count++ { // step back one character of s per character of the part
 		if at == 0 || count%4096 == 4095 && l.env.Spend(4096*likeWork) != nil {
 			return false
 		}
@@ -170,8 +170,8 @@ func (l *liker) ends(s string, p *likePart) bool {
 	return l.begins(s[at:], p) >= 0
 }
 
-// search returns what follows the first place of a part; n is -1 where it is nowhere. With
-// a _ in it, this may take |s| * |p|.
+// search finds the first match of a part in s and returns the text after it. n is -1 if there is no match. If the
+// part contains _, the search may take O(len(s) * len(part)) time.
 func (l *liker) search(s string, p *likePart) (rest string, n int) {
 	if !p.ones {
 		literal := l.literal(p)
@@ -193,7 +193,7 @@ func (l *liker) search(s string, p *likePart) (rest string, n int) {
 	}
 }
 
-// like is LIKE (fold: ILIKE), not: its negation.
+// like implements LIKE, or ILIKE if fold is true. If not is true, the result is negated.
 func like(fold, not bool) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		s, err := env.padded(c, a[0])
@@ -227,14 +227,14 @@ func (e *Env) match(s, pattern string) (bool, error) {
 	l := liker{env: e}
 	ok, err := l.match(s, pattern)
 	if err != nil {
-		if ended := e.Spend(1); ended != nil { // the error may come from that
+		if ended := e.Spend(1); ended != nil { // an interrupt or the work limit may have caused err
 			err = ended
 		}
 	}
 	return ok, err
 }
 
-// matches evaluates LIKE over texts as a condition.
+// matches is the fast path of EvalBool for LIKE and NOT LIKE on text.
 func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 	var left, right datum.Datum
 	a, err := fetch(c.Args[0], env, &left)
@@ -254,7 +254,8 @@ func (c *Call) matches(env *Env) (isTrue, isNull bool, err error) {
 	return isTrue != (c.op == opNotLike), false, env.Spend(callWork + int64(len(s)+len(pattern)))
 }
 
-// searches reports whether a pattern, which is the same for many rows, is %text%. The last such one is remembered.
+// isSubstringPattern reports whether a constant or parameter pattern has the form %text%, so that a plain substring
+// search suffices. The last pattern of that form is cached in e.
 func (e *Env) searches(c *Call, pattern string) bool {
 	const most = 128
 	n := len(pattern)
@@ -274,7 +275,7 @@ func (e *Env) searches(c *Call, pattern string) bool {
 	return false
 }
 
-// padded is the text of an operand, with the blanks that fill up a character(n).
+// padded returns the text of a call's first operand, including the padding blanks of a character(n).
 func (e *Env) padded(c *Call, v datum.Datum) (string, error) {
 	if t := argType(c, 0); t.OID == datum.Char.OID {
 		return e.textOf(v, t)
@@ -282,7 +283,7 @@ func (e *Env) padded(c *Call, v datum.Datum) (string, error) {
 	return v.Text(), nil
 }
 
-// byteLike is LIKE over bytea: each byte is a character.
+// byteLike implements LIKE for bytea, in which each byte is a character.
 func byteLike(not bool) costly2 {
 	return func(env *Env, a, b datum.Datum) (datum.Datum, error) {
 		l := liker{env: env, bytes: true}
@@ -291,7 +292,7 @@ func byteLike(not bool) costly2 {
 	}
 }
 
-// likeEscape brings a pattern with another escape character to the backslash.
+// likeEscape rewrites a pattern with a custom escape character to use the backslash instead.
 func likeEscape(env *Env, a, esc datum.Datum) (datum.Datum, error) {
 	e := esc.Text()
 	if n := len(e); n > 0 && n != len(cutRunes(e, 1)) {

@@ -5,18 +5,17 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Literals makes the quoted literals of a statement. They are read with the settings
-// of the session (time zone, date order, interval style) once their places have
-// decided their types, as in PostgreSQL: an expression that is bound does not depend
-// on these settings any more.
+// LiteralParser creates the quoted literals of a statement. As in PostgreSQL, a literal is parsed as soon as its
+// context determines its type, using the session's settings (time zone, date order and interval style). The bound
+// expression therefore no longer depends on those settings.
 type Literals struct {
 	format   *datum.Format
-	timeless datum.Format // format without a clock, and without the catalog
+	timeless datum.Format // format without the current time and catalog access
 	readNow  bool
-	tell     func(datum.Datum, datum.Type) // may be nil
+	tell     func(datum.Datum, datum.Type) // called for each parsed literal; may be nil
 }
 
-// NewLiterals reads literals with a format, which may be nil.
+// NewLiteralParser returns a parser that uses the settings in format, which may be nil.
 func NewLiterals(format *datum.Format) *Literals {
 	l := &Literals{format: format}
 	if format != nil {
@@ -26,22 +25,22 @@ func NewLiterals(format *datum.Format) *Literals {
 	return l
 }
 
-// String makes a quoted literal, whose type is decided by where it stands.
+// String returns a quoted literal, whose type is determined by its context.
 func (l *Literals) String(text string) *Const {
 	return &Const{Value: datum.NewText(text), Typ: datum.Unknown, literals: l}
 }
 
-// Telling returns literals that are read alike, and tell what they are read as.
+// WithObserver returns a copy of the parser that calls tell with the value and type of each literal that it parses.
 func (l Literals) Telling(tell func(datum.Datum, datum.Type)) *Literals {
 	l.tell = tell
 	return &l
 }
 
-// ReadNow reports whether the value of a literal holds for now alone: 'now' and 'today', or a name
-// as regclass.
+// DependsOnTimeOrCatalog reports whether parsing a literal needed the current time, as 'now' and 'today' do, or the
+// catalog, as a regclass name does. The value of such a literal is valid only for the current execution.
 func (l *Literals) ReadNow() bool { return l.readNow }
 
-// read gives an untyped literal its type.
+// read parses an untyped literal as a value of type to.
 func (e *Const) read(to datum.Type, explicit bool) (Expr, error) {
 	if e.Value.IsNull() {
 		return &Const{Typ: to}, nil
@@ -71,16 +70,17 @@ func (l *Literals) read(text string, to datum.Type, explicit bool) (datum.Datum,
 	return v, err
 }
 
-// ReadLiteral reads an untyped literal as one that stands in a place of the type means it.
+// ReadLiteral parses the text of an untyped literal as if it were used in a context that requires type to.
 func ReadLiteral(text string, to datum.Type, format *datum.Format) (datum.Datum, error) {
 	return readLiteral(text, to, false, format)
 }
 
-// readLiteral is ReadLiteral, or that of a cast, which cuts what is too long.
+// readLiteral implements ReadLiteral. If explicit is true, it behaves like an explicit cast and truncates a value
+// that is too long.
 func readLiteral(text string, to datum.Type, explicit bool, format *datum.Format) (datum.Datum, error) {
 	input := base(to)
 	if to.OID == datum.Interval.OID {
-		input = to // its fields tell the unit of a number without one
+		input = to // the modifier's fields give the unit of a bare number
 	}
 	v, err := datum.ParseText(text, input, format)
 	if err != nil || to.Mod < 0 {

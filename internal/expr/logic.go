@@ -26,11 +26,10 @@ type Not struct {
 	ext extent
 }
 
-// NewAnd joins conditions, each of which must be boolean. Nested conjunctions
-// are flattened.
+// NewAnd builds the AND of boolean conditions. It flattens nested ANDs.
 func NewAnd(args ...Expr) (Expr, error) { return NewAndWithin(nil, args) }
 
-// NewAndWithin is NewAnd for what may be many.
+// NewAndInterruptible is like NewAnd, but can be interrupted by stop. Use it if there may be many arguments.
 func NewAndWithin(stop Interrupter, args []Expr) (Expr, error) {
 	list, ext, err := conditions(stop, "AND", args, func(e Expr) []Expr {
 		if and, ok := e.(*And); ok {
@@ -44,11 +43,10 @@ func NewAndWithin(stop Interrupter, args []Expr) (Expr, error) {
 	return &And{Args: list, ext: ext}, nil
 }
 
-// NewOr joins alternatives, each of which must be boolean. Nested disjunctions
-// are flattened.
+// NewOr builds the OR of boolean conditions. It flattens nested ORs.
 func NewOr(args ...Expr) (Expr, error) { return NewOrWithin(nil, args) }
 
-// NewOrWithin is NewOr for what may be many.
+// NewOrInterruptible is like NewOr, but can be interrupted by stop. Use it if there may be many arguments.
 func NewOrWithin(stop Interrupter, args []Expr) (Expr, error) {
 	list, ext, err := conditions(stop, "OR", args, func(e Expr) []Expr {
 		if or, ok := e.(*Or); ok {
@@ -62,8 +60,8 @@ func NewOrWithin(stop Interrupter, args []Expr) (Expr, error) {
 	return &Or{Args: list, ext: ext}, nil
 }
 
-// conditions checks the arguments of a connective and puts the arguments of nested
-// ones of its kind in their place. It returns their extent together.
+// flattenConditions coerces the arguments of an AND or OR to boolean, and replaces nested nodes of the same kind
+// with their arguments. It also returns the extent of the resulting node.
 func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []Expr) ([]Expr, extent, error) {
 	list := make([]Expr, 0, len(args))
 	for i, a := range args {
@@ -93,7 +91,7 @@ func conditions(stop Interrupter, word string, args []Expr, nested func(Expr) []
 	return list, ext, nil
 }
 
-// only returns the one expression of a list; nil of an empty one.
+// firstOrNil returns the first expression of list, or nil if list is empty.
 func only(list []Expr) Expr {
 	if len(list) == 0 {
 		return nil
@@ -114,8 +112,8 @@ func NewNot(arg Expr) (Expr, error) {
 	return &Not{Arg: arg, ext: d}, nil
 }
 
-// CoerceBool makes an expression boolean where PostgreSQL does so by itself;
-// what (AND, WHERE, HAVING, ...) names the place in the error, 42804.
+// CoerceBool coerces an expression to boolean in a context that requires a condition. It fails with 42804 for other
+// types. The parameter what names the context (AND, WHERE, HAVING, ...) in the error message.
 func CoerceBool(e Expr, what string) (Expr, error) {
 	if t := e.Type(); t != datum.Bool && t != datum.Unknown {
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of %s must be type boolean, not type %s", what, t)

@@ -11,11 +11,11 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Long values are read and made in pieces, so that evaluation can be ended in between.
-// pieceBytes is the size of a piece.
+// pieceBytes is the size of the pieces in which large values are read and built, so that evaluation can be
+// interrupted between pieces.
 const pieceBytes = 64 << 10
 
-// textPiece is the length of the first piece of a text.
+// textPiece returns the length of the first piece of s, which ends at a character boundary.
 func textPiece(s string) int {
 	n := len(s)
 	if n > pieceBytes {
@@ -25,8 +25,8 @@ func textPiece(s string) int {
 	return n
 }
 
-// pieces cuts a text at characters' borders, and spends cost for each byte. It stops
-// early where evaluation has to end: the next Spend says why.
+// pieces splits s at character boundaries and charges cost for each byte. It stops early if evaluation must end,
+// and the next call of Spend returns the error.
 func (e *Env) pieces(s string, cost int64) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for s != "" {
@@ -39,7 +39,7 @@ func (e *Env) pieces(s string, cost int64) iter.Seq[string] {
 	}
 }
 
-// mapText makes a text of what f makes of its pieces.
+// mapText applies f to each piece of s and concatenates the results. It charges cost for each byte.
 func (e *Env) mapText(s string, cost int64, f func(piece string) string) (datum.Datum, error) {
 	if len(s) <= pieceBytes {
 		return datum.NewText(f(s)), e.Spend(int64(len(s)) * cost)
@@ -54,26 +54,26 @@ func (e *Env) mapText(s string, cost int64, f func(piece string) string) (datum.
 	return w.text()
 }
 
-// writer gathers a text. The memory is asked for before it is taken, and the size is
-// bounded by MaxValueBytes. After an error it takes nothing more.
+// textWriter builds a text of at most MaxValueBytes. It reserves memory before allocating it. After an error it
+// ignores further writes.
 type writer struct {
 	env  *Env
 	err  error
 	b    strings.Builder
-	full []string // what was written before b, where it would take long to copy
-	size int      // of full
+	full []string // completed chunks that precede b, kept separate to avoid copying
+	size int      // total length of full
 }
 
-// chunkBytes is the size from which on a writer's text is not copied when it grows.
+// chunkBytes is the size at which a textWriter starts a new chunk instead of copying its buffer to grow it.
 const chunkBytes = 1 << 20
 
-// len is the length of what was written.
+// len returns the number of bytes written.
 func (w *writer) len() int { return w.size + w.b.Len() }
 
-// held is the memory that the writer takes.
+// memoryBytes returns the memory that the writer uses.
 func (w *writer) held() int { return w.size + w.b.Cap() }
 
-// room makes room for n more bytes; false where there is none.
+// ensureCapacity makes space for n more bytes. On failure it sets w.err and returns false.
 func (w *writer) room(n int) bool {
 	if w.err != nil {
 		return false
@@ -85,7 +85,7 @@ func (w *writer) room(n int) bool {
 	if n <= w.b.Cap()-w.b.Len() {
 		return true
 	}
-	more := 2*w.b.Cap() + n // as Grow takes it
+	more := 2*w.b.Cap() + n // the capacity that Builder.Grow allocates
 	if w.b.Len() > chunkBytes/2 {
 		more = max(n, chunkBytes)
 	}
@@ -102,7 +102,7 @@ func (w *writer) room(n int) bool {
 	return true
 }
 
-// string returns what was written.
+// string returns the written text.
 func (w *writer) string() string {
 	if len(w.full) == 0 || w.err != nil {
 		return w.b.String()
@@ -116,7 +116,8 @@ func (w *writer) string() string {
 	return all.b.String()
 }
 
-// write spends for long texts; who writes many short ones does so himself.
+// write appends s. It charges work only for a long s, so a caller that writes many short strings must charge the
+// work itself.
 func (w *writer) write(s string) {
 	if !w.room(len(s)) {
 		return
@@ -158,19 +159,19 @@ func (w *writer) repeat(s string, n int64) {
 	}
 }
 
-// text returns what was written.
+// text returns the written text as a text value.
 func (w *writer) text() (datum.Datum, error) {
 	s := w.string()
 	return datum.NewText(s), w.err
 }
 
-// bytes returns what was written as a bytea.
+// bytes returns the written text as a bytea value.
 func (w *writer) bytes() (datum.Datum, error) {
 	s := w.string()
 	return datum.NewByteString(s), w.err
 }
 
-// concat joins texts.
+// concat concatenates strings, reserving memory for a large result.
 func (e *Env) concat(parts ...string) (string, error) {
 	n := 0
 	for _, s := range parts {
@@ -188,7 +189,7 @@ func (e *Env) concat(parts ...string) (string, error) {
 	return s, w.err
 }
 
-// find is strings.Index.
+// find is like strings.Index, but charges the work and can be interrupted.
 func (e *Env) find(s, sub string) int {
 	if len(s) <= pieceBytes {
 		return strings.Index(s, sub)
@@ -208,13 +209,13 @@ func (e *Env) find(s, sub string) int {
 	return -1
 }
 
-// findLong is find for a text that is long itself: by a rolling hash (Karp and Rabin).
+// findLong implements find for a long substring with a rolling hash (Rabin-Karp).
 func (e *Env) findLong(s, sub string) int {
 	const base = 0x9e3779b97f4a7c15
 	if len(sub) > len(s) {
 		return -1
 	}
-	want, have, first := uint64(0), uint64(0), uint64(1) // first: base^len(sub)
+	want, have, first := uint64(0), uint64(0), uint64(1) // first becomes base^len(sub)
 	for i := range len(sub) {
 		want, have, first = want*base+uint64(sub[i]), have*base+uint64(s[i]), first*base
 		if i%pieceBytes == 0 && e.Spend(4*pieceBytes) != nil {
@@ -237,10 +238,10 @@ func (e *Env) findLong(s, sub string) int {
 	}
 }
 
-// findWork is what it costs to begin a search anew.
+// findWork is the work charged for starting a search.
 const findWork = 32
 
-// count is strings.Count.
+// count is like strings.Count, but charges the work and can be interrupted.
 func (e *Env) count(s, sub string) int {
 	n := 0
 	if sub == "" {
@@ -253,7 +254,7 @@ func (e *Env) count(s, sub string) int {
 	return n
 }
 
-// hash is what a hash function gives for a long text.
+// hash feeds s to h in pieces, charging the work, and returns the digest.
 func (e *Env) hash(h hash.Hash, s string) []byte {
 	for at := 0; at < len(s) && e.Spend(4*int64(min(pieceBytes, len(s)-at))) == nil; at += pieceBytes {
 		io.WriteString(h, s[at:min(at+pieceBytes, len(s))])
@@ -261,20 +262,21 @@ func (e *Env) hash(h hash.Hash, s string) []byte {
 	return h.Sum(nil)
 }
 
-// spend is Env.Spend.
+// spend calls Env.Spend and records any error in w.err.
 func (w *writer) spend(units int64) {
 	if w.err == nil {
 		w.err = w.env.Spend(units)
 	}
 }
 
-// interruptedAt is Interrupt's error at every 256th step of a loop that spends nothing.
+// interruptedAt polls Interrupt at every 256th step of a loop. It is for loops that charge no work.
 func (e *Env) interruptedAt(step int) error { return lookAt(e.Interrupt, step) }
 
-// Interrupter ends long work with its error, as a context does. Where it is nil nothing does.
+// Interrupter cancels long-running work by returning an error from Err, as a context.Context does. A nil
+// Interrupter never cancels.
 type Interrupter = turns.Stopper
 
-// lookAt is the error of stop at every 256th step of a loop.
+// pollInterrupt returns stop's error at every 256th step of a loop, and nil at the other steps.
 func lookAt(stop Interrupter, step int) error {
 	if step%256 != 255 || stop == nil {
 		return nil
@@ -282,7 +284,8 @@ func lookAt(stop Interrupter, step int) error {
 	return stop.Err()
 }
 
-// lookBefore is the error of stop before the pass over child number i of a node: a few hundred small children go together.
+// pollBeforeChild polls stop before a traversal visits child number i of a node. It polls before every large child,
+// and once for every 256 small children.
 func lookBefore(stop Interrupter, i int, child Expr) error {
 	if _, constant := child.(*Const); stop == nil || i%256 != 255 && (constant || Size(child) < manyNodes) {
 		return nil

@@ -5,9 +5,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// NewFunction calls a function by name: it resolves the overload, coerces the
-// arguments and decides the types of untyped ones. A type's name with one
-// argument is a cast, where no such function fits, as in PostgreSQL.
+// NewFunction builds a call of the named function. It resolves the overload, coerces the arguments and infers the
+// types of untyped ones. As in PostgreSQL, a call of a type name with one argument is a cast if no function
+// matches.
 func NewFunction(name string, args ...Expr) (Expr, error) {
 	if len(args) > MaxArgs {
 		return nil, pgerror.New(pgerror.TooManyArguments, "cannot pass more than %d arguments to a function", MaxArgs)
@@ -26,7 +26,7 @@ func NewFunction(name string, args ...Expr) (Expr, error) {
 	return callCandidate(c, args, "")
 }
 
-// MaxArgs bounds the arguments of a function.
+// MaxArgs is the maximum number of arguments of a function call.
 const MaxArgs = 100
 
 func functionCast(name string, args []Expr) (Expr, bool) {
@@ -41,7 +41,7 @@ func functionCast(name string, args []Expr) (Expr, bool) {
 	return e, err == nil
 }
 
-// NewOperator applies a binary operator, or a prefix operator if l is nil.
+// NewOperator builds a binary operator expression, or a prefix operator expression if l is nil.
 func NewOperator(op string, l, r Expr) (Expr, error) {
 	if op == "!=" {
 		op = "<>"
@@ -81,8 +81,7 @@ func callCandidate(c candidate, args []Expr, op string) (Expr, error) {
 	return newCall(fn, args, typ, op)
 }
 
-// coerceArgs brings arguments to the types that the candidate declares and finds
-// the type of the result.
+// coerceArgs coerces the arguments to the types that the candidate declares, and returns the result type.
 func coerceArgs(c candidate, args []Expr) ([]Expr, datum.Type, error) {
 	types := make([]datum.Type, len(args))
 	for i, a := range args {
@@ -93,18 +92,18 @@ func coerceArgs(c candidate, args []Expr) ([]Expr, datum.Type, error) {
 		return nil, datum.Type{}, err
 	}
 	result := g.substitute(c.fn.Result)
-	if result.OID == 0 { // anyarray of what has no arrays
+	if result.OID == 0 { // anyarray, but the element type has no array type
 		return nil, result, pgerror.New(pgerror.UndefinedObject, "could not find array type for data type %s", g.elem)
 	}
 	elem, _ := result.Elem()
 	list := make([]Expr, len(args))
 	for i, a := range args {
 		w := want[i]
-		if w == datum.Unknown { // "any"
+		if w == datum.Unknown { // declared as "any"
 			w = datum.Text
 		}
 		if fills(a.Type(), base(w)) && !result.Is(datum.Char) && !elem.Is(datum.Char) {
-			list[i] = a // nobody will see its blanks but by its type
+			list[i] = a // keep the length in the type instead of padding the value
 			continue
 		}
 		if list[i], err = Coerce(a, base(w), Implicit); err != nil {
@@ -114,7 +113,7 @@ func coerceArgs(c candidate, args []Expr) ([]Expr, datum.Type, error) {
 	return list, result, nil
 }
 
-// NewLike makes text [NOT] LIKE or ILIKE pattern [ESCAPE escape] (nil: none).
+// NewLike builds text [NOT] LIKE pattern [ESCAPE escape], or ILIKE if insensitive is true. escape may be nil.
 func NewLike(text, pattern, escape Expr, insensitive, not bool) (Expr, error) {
 	op := "~~"
 	if insensitive {
@@ -132,7 +131,7 @@ func NewLike(text, pattern, escape Expr, insensitive, not bool) (Expr, error) {
 	return NewOperator(op, text, pattern)
 }
 
-// NewSimilar makes text [NOT] SIMILAR TO pattern [ESCAPE escape] (nil: none).
+// NewSimilar builds text [NOT] SIMILAR TO pattern [ESCAPE escape]. escape may be nil.
 func NewSimilar(text, pattern, escape Expr, not bool) (Expr, error) {
 	op := "~"
 	if not {
@@ -149,5 +148,5 @@ func NewSimilar(text, pattern, escape Expr, not bool) (Expr, error) {
 	return NewOperator(op, text, regex)
 }
 
-// NewCast is CAST(e AS t).
+// NewCast builds CAST(e AS t).
 func NewCast(e Expr, t datum.Type) (Expr, error) { return Coerce(e, t, Explicit) }

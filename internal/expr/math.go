@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Integers of a width.
+// intFn adapts a unary integer function so that it checks the range of the named integer type.
 
 func intFn(name string, f func(n int64) int64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
@@ -116,7 +116,7 @@ func bitCount(env *Env, a datum.Datum) (datum.Datum, error) {
 
 // Floats.
 
-// float4 rounds a result to a real.
+// float4 wraps f so that its result is rounded to a real.
 func float4(f fn2) fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		v, err := f(a, b)
@@ -154,13 +154,13 @@ func floatDiv(a, b datum.Datum) (datum.Datum, error) {
 	return floatArith(opFloat8Div, a.Float(), b.Float())
 }
 
-// plain is a function that has a value everywhere.
+// uncheckedFloatFn adapts a float function that is defined for all inputs.
 func plain(f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) { return datum.NewFloat(f(a.Float())), nil }
 }
 
-// finite fails with "input is out of range" outside of a domain, and on results
-// that overflow.
+// checkedFloatFn adapts a float function so that it fails if the input is outside its domain or the result
+// overflows.
 func finite(inDomain func(float64) bool, f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
 		x := a.Float()
@@ -178,7 +178,8 @@ func finite(inDomain func(float64) bool, f func(float64) float64) fn1 {
 	}
 }
 
-// pole is finite for functions that are infinite at some finite places.
+// floatFnWithPoles adapts a float function that may return infinity for a finite input, such as cot. It fails only
+// if the input is infinite.
 func pole(f func(float64) float64) fn1 {
 	return func(a datum.Datum) (datum.Datum, error) {
 		if math.IsInf(a.Float(), 0) {
@@ -191,7 +192,7 @@ func pole(f func(float64) float64) fn1 {
 func anywhere(float64) bool { return true }
 func notInf(x float64) bool { return !math.IsInf(x, 0) }
 
-// floatAtanh is infinite at the ends of its domain.
+// floatAtanh implements atanh, which is infinite at -1 and 1.
 func floatAtanh(a datum.Datum) (datum.Datum, error) {
 	if x := a.Float(); math.Abs(x) == 1 {
 		return datum.NewFloat(math.Inf(int(x))), nil
@@ -276,7 +277,7 @@ func toDegrees(x float64) float64 { return x / (math.Pi / 180) }
 
 func radians(x float64) float64 { return x * (math.Pi / 180) }
 
-// The functions of degrees are exact at multiples of 30 and 45 degrees.
+// The trigonometric functions in degrees are exact at multiples of 30 and 45 degrees.
 
 func sind(x float64) float64 {
 	x = math.Mod(x, 360)
@@ -304,7 +305,7 @@ func cosd(x float64) float64 {
 	return sindQ1(90 - x)
 }
 
-// sindQ1 is the sine of 0 to 90 degrees.
+// sindQ1 returns the sine of an angle from 0 to 90 degrees.
 func sindQ1(x float64) float64 {
 	if x <= 30 {
 		return math.Sin(radians(x)) / math.Sin(radians(30)) / 2
@@ -316,7 +317,7 @@ func tand(x float64) float64 { return unsigned0(sind(x) / cosd(x)) }
 
 func cotd(x float64) float64 { return unsigned0(cosd(x) / sind(x)) }
 
-// unsigned0 takes the sign from a zero.
+// unsigned0 converts negative zero to zero.
 func unsigned0(x float64) float64 {
 	if x == 0 {
 		return 0
@@ -341,13 +342,14 @@ func acosd(x float64) float64 {
 	return 90 - asind(x)
 }
 
-// Package math's Asin and Acos lose half of their digits near 1.
+// asin and acos replace math.Asin and math.Acos, which lose half of their precision near 1.
 
 func asin(x float64) float64 { return math.Atan2(x, math.Sqrt(math.FMA(-x, x, 1))) }
 
 func acos(x float64) float64 { return math.Atan2(math.Sqrt(math.FMA(-x, x, 1)), x) }
 
-// Its Sinh and Cosh overflow where e^x does, and half of it does not.
+// sinh and cosh replace math.Sinh and math.Cosh, which overflow as soon as e^x does, even if e^x/2 is
+// representable.
 
 func sinh(x float64) float64 {
 	if math.Abs(x) > 700 {

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// formatG writes a float with so many significant digits, as C's %g.
+// formatG formats a float with the given number of significant digits, like C's %g.
 func formatG(f float64, digits, bits int) string {
 	return strconv.FormatFloat(f, 'g', digits, bits)
 }
@@ -43,7 +43,7 @@ func concatWS(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return joined(env, c, a, 1, a[0].Text())
 }
 
-// concatValue writes a value as concat does: booleans are t and f.
+// concatValue writes a value as concat does, with booleans as t and f.
 func (w *writer) concatValue(v datum.Datum, t datum.Type) {
 	if v.Kind() == datum.KindText && t.OID != datum.Char.OID {
 		w.write(v.Text())
@@ -80,7 +80,7 @@ func numNulls(want bool) fnx {
 	}
 }
 
-// pgTypeof is the type of its argument, as a regtype.
+// pgTypeof implements pg_typeof.
 func pgTypeof(_ *Env, c *Call, _ []datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(argType(c, 0).OID)), nil
 }
@@ -104,7 +104,7 @@ func formatType(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if !a[1].IsNull() {
 		t.Mod = int32(a[1].Int())
 	}
-	if !a[1].IsNull() && t.Mod < 0 { // "character" would have one
+	if !a[1].IsNull() && t.Mod < 0 { // "character" would imply a length of 1
 		switch t.OID {
 		case datum.Char.OID:
 			return text("bpchar")

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// networkFunctions is the functions of network addresses, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// networkFunctions returns the network address functions, with their OIDs, types and properties from PostgreSQL
+// 15's pg_proc.
 func networkFunctions() []fun {
 	return []fun{
 		{598, "abbrev", "inet", "text", "", fn1(inetAbbrev)},
@@ -72,7 +72,7 @@ func newInet(a []byte, bits int) (datum.Datum, error) {
 	return datum.NewInet(netip.PrefixFrom(address, bits)), nil
 }
 
-// maskedText is the text that a cast to text gives, always with the mask.
+// maskedText returns the result of casting an address to text, which always includes the mask length.
 func maskedText(v datum.Datum) string {
 	p := v.Inet()
 	return datum.HostText(p.Addr()) + "/" + strconv.Itoa(p.Bits())
@@ -88,11 +88,11 @@ func inetAbbrev(v datum.Datum) (datum.Datum, error) {
 	return datum.NewText(datum.TextOf(v, datum.Inet, nil)), nil
 }
 
-// cidrAbbrev leaves out the bytes of an IPv4 network that are behind its mask.
+// cidrAbbrev implements abbrev(cidr), which omits the bytes of an IPv4 network that lie beyond its mask.
 func cidrAbbrev(v datum.Datum) (datum.Datum, error) {
 	p := v.Inet()
 	if p.Addr().Is6() {
-		return datum.Null, pgerror.NotSupported("abbrev of a network of IPv6")
+		return datum.Null, pgerror.NotSupported("abbrev of an IPv6 network")
 	}
 	numbers := strings.Split(p.Addr().String(), ".")
 	return datum.NewText(strings.Join(numbers[:max((p.Bits()+7)/8, 1)], ".") + "/" + strconv.Itoa(p.Bits())), nil
@@ -115,7 +115,7 @@ func inetMasklen(v datum.Datum) (datum.Datum, error) {
 
 func inetNetwork(v datum.Datum) (datum.Datum, error) { return datum.NewInet(v.Inet().Masked()), nil }
 
-// mask has the first bits of an address set.
+// mask returns the netmask of a prefix as bytes.
 func mask(p netip.Prefix) []byte {
 	b := make([]byte, p.Addr().BitLen()/8)
 	for i := range p.Bits() {
@@ -190,7 +190,8 @@ func inetDistance(a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(n.Int64()), nil
 }
 
-// inetWithin compares the masks of two networks of which one contains the other; false for others.
+// inetWithin returns a containment operator. The operator is true if one network contains the other and masks
+// accepts their mask lengths.
 func inetWithin(masks func(a, b int) bool) fn2 {
 	return func(a, b datum.Datum) (datum.Datum, error) {
 		x, y := a.Inet(), b.Inet()
@@ -202,7 +203,7 @@ func inetSameFamily(a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(a.Inet().Addr().Is4() == b.Inet().Addr().Is4()), nil
 }
 
-// inetMerge is the smallest network that contains both.
+// inetMerge returns the smallest network that contains both arguments.
 func inetMerge(a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Inet(), b.Inet()
 	if x.Addr().Is4() != y.Addr().Is4() {
@@ -234,7 +235,7 @@ func cidrSetMasklen(v, n datum.Datum) (datum.Datum, error) {
 	return inetNetwork(v)
 }
 
-// mac is a macaddr as a number.
+// mac returns a macaddr as an integer.
 func mac(v datum.Datum) uint64 {
 	var b [8]byte
 	copy(b[2:], v.ByteString())
@@ -247,5 +248,5 @@ func newMAC(n uint64) (datum.Datum, error) {
 
 func macNot(v datum.Datum) (datum.Datum, error) { return newMAC(^mac(v)) }
 
-// macTrunc keeps the manufacturer.
+// macTrunc zeroes the last three bytes, leaving the manufacturer prefix.
 func macTrunc(v datum.Datum) (datum.Datum, error) { return newMAC(mac(v) &^ 0xffffff) }

@@ -12,10 +12,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// maxTemplate bounds a template, as PostgreSQL's sizes do.
+// maxTemplate is the maximum length of a format template in bytes. PostgreSQL also limits the size.
 const maxTemplate = 10000
 
-// numberToChar is to_char of numbers.
+// numberToChar implements to_char for numbers.
 func numberToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[1].Text() == "" {
 		return text("")
@@ -60,10 +60,11 @@ func numberToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return text(s)
 }
 
-// float4Digits are those that a real has for certain.
+// float4Digits is the number of decimal digits that a real is guaranteed to preserve.
 const float4Digits = 6
 
-// decimalArg is the number as a numeric; digits bounds those of a float.
+// decimalArg converts a number to a decimal. The second result is the maximum number of significant digits for a
+// finite float, and 0 for other values.
 func decimalArg(v datum.Datum, t datum.Type) (*apd.Decimal, int) {
 	switch v.Kind() {
 	case datum.KindInt:
@@ -104,7 +105,7 @@ func roman(d *apd.Decimal) string {
 	return b.String()
 }
 
-// scientificFloat is scientific of a float, whose exact value is rounded half to even.
+// scientificFloat is like scientific for a float, whose exact value it rounds half to even.
 func scientificFloat(f float64, post int) string {
 	s := strconv.FormatFloat(f, 'e', post, 64)
 	if f >= 0 {
@@ -113,7 +114,7 @@ func scientificFloat(f float64, post int) string {
 	return s
 }
 
-// scientific writes d.ddde+xx with so many digits behind the point.
+// scientific formats d as d.ddde+xx, with post digits after the decimal point.
 func scientific(d *apd.Decimal, post int) string {
 	if special(d) {
 		return " #." + strings.Repeat("#", post) + "####"
@@ -127,7 +128,7 @@ func scientific(d *apd.Decimal, post int) string {
 	if n.scale+e < 0 {
 		m = num{new(big.Int).Mul(n.coef, pow10(-(n.scale + e))), 0}
 	}
-	m = m.round(post) // 9.99 to 10.0, as PostgreSQL 15 does
+	m = m.round(post) // 9.99 may round to 10.0, as in PostgreSQL 15
 	s := plainText(m)
 	if m.coef.Sign() >= 0 {
 		s = " " + s
@@ -147,22 +148,22 @@ func plainText(n num) string {
 	return textOf(nil, d, datum.Numeric)
 }
 
-// numberWriter follows PostgreSQL's NUM_processor place by place.
+// numberWriter formats a number one template position at a time, following PostgreSQL's NUM_processor.
 type numberWriter struct {
 	t    *numberTemplate
 	b    strings.Builder
 	sign byte
 
-	number       string // digits and the point
-	at           int    // index into number
-	last         int    // index of the last relevant digit, with FM; -1: none
-	spaces       int    // places in front of the number
+	number       string // the digits and the decimal point
+	at           int    // current index into number
+	last         int    // index of the last significant digit in FM mode, or -1
+	spaces       int    // number of padding positions before the number
 	count, place int
 	signWrote    bool
-	started      bool // the last place has got a digit
+	started      bool // true if the previous position received a digit
 	bracket      bool
 	lsign        signPlace
-	unordered    bool // what is no number would get the ending of an ordinal
+	unordered    bool // true if TH was applied to something that is not a number
 }
 
 func (w *numberWriter) numericDigits(d *apd.Decimal) {
@@ -188,13 +189,13 @@ func (w *numberWriter) numericDigits(d *apd.Decimal) {
 	}
 	rounded := n.round(t.post)
 	if rounded.coef.Sign() == 0 {
-		w.sign = '+' // a float keeps it
+		w.sign = '+' // unlike a float, a numeric that rounds to zero loses its sign
 	}
 	w.number = plainText(rounded)
 	w.prepare(t.post)
 }
 
-// floatDigits rounds the exact value of a float, half to even, to so many digits at most.
+// floatDigits sets w.number from the exact value of f, rounded half to even to at most the given number of digits.
 func (w *numberWriter) floatDigits(f float64, digits int) {
 	if w.t.multiply {
 		if f *= math.Pow10(w.t.multi); digits == float4Digits {
@@ -210,7 +211,8 @@ func (w *numberWriter) floatDigits(f float64, digits int) {
 	w.prepare(post)
 }
 
-// prepare is called when the number has its digits, post of them behind the point.
+// prepare computes the padding and sign placement after w.number has been set. post is the number of digits after
+// the decimal point.
 func (w *numberWriter) prepare(post int) {
 	t := w.t
 	w.last = -1
@@ -298,8 +300,8 @@ func (w *numberWriter) write() string {
 			}
 		}
 	}
-	// Where the template asks for a place that the number does not have, as the point of
-	// FM9.##, PostgreSQL's answer ends, whatever comes behind.
+	// If the template has a position that the number cannot fill, such as the decimal point in FM9.##, PostgreSQL
+	// writes a NUL there and its output ends.
 	s, _, _ := strings.Cut(w.b.String(), "\x00")
 	return s
 }
@@ -320,14 +322,14 @@ func (w *numberWriter) now() byte {
 	return 0
 }
 
-// leadingZero is the 0 of 0.1, which 9.9 does not show.
+// leadingZero reports whether the current digit is the 0 of a number such as 0.1, which the template 9.9 omits.
 func (w *numberWriter) leadingZero() bool {
 	return !w.t.zero && w.at == 0 && strings.HasPrefix(w.number, "0") && w.t.post != 0
 }
 
 func (w *numberWriter) lastIsPoint() bool { return w.last >= 0 && w.number[w.last] == '.' }
 
-// digit writes one place of the number.
+// digit writes one digit position of the template.
 func (w *numberWriter) digit(field string) {
 	t := w.t
 	w.started = false
@@ -403,7 +405,7 @@ func (w *numberWriter) numberPlace(field string) {
 			w.b.WriteByte('0')
 		}
 	default:
-		w.b.WriteByte(c) // behind the last digit a NUL
+		w.b.WriteByte(c) // c is NUL after the last digit
 		w.started = true
 	}
 	if w.at < len(w.number) {

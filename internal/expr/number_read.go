@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// toNumber is to_number(text, template): digits are taken where the template has
-// them, all else is skipped.
+// toNumber implements to_number(text, template). It reads digits at the template's digit positions and skips all
+// other characters.
 func toNumber(_ *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	t, err := templateOf(c, a[1].Text(), parseNumberTemplate)
 	switch {
@@ -33,14 +33,14 @@ func toNumber(_ *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return quotient(n, num{pow10(t.multi), 0}, n.scale+max(t.multi, minSigDigits)).datum()
 }
 
-// numberReader reads a number as a template has it.
+// numberReader parses a number according to a template.
 type numberReader struct {
 	t    *numberTemplate
-	rest string // of the text
-	sign byte   // blank as long as none was read
+	rest string // unread part of the input
+	sign byte   // a space until a sign has been read
 
 	digits    strings.Builder
-	pre, post int // digits read before and behind the point
+	pre, post int // number of digits read before and after the decimal point
 	point     bool
 }
 
@@ -76,18 +76,18 @@ func (r *numberReader) read() string {
 	return string(r.sign) + strings.TrimSuffix(r.digits.String(), ".")
 }
 
-// skip passes over characters, whatever they are.
+// skip skips the next n characters.
 func (r *numberReader) skip(n int) { r.rest = r.rest[len(cutRunes(r.rest, n)):] }
 
-// skipWords passes over characters that belong to no number.
+// skipWords skips up to n characters that cannot be part of a number.
 func (r *numberReader) skipWords(n int) {
 	for ; n > 0 && r.rest != "" && !strings.ContainsRune("0123456789.,+-", rune(r.rest[0])); n-- {
 		r.skip(1)
 	}
 }
 
-// place reads the digit or the point at the beginning of the text, with a sign before or
-// behind it; it leaves the last character that it has looked at.
+// place reads the digit or decimal point at the start of the input, with an optional sign before or after it. It
+// leaves the last character that it examined unconsumed.
 func (r *numberReader) place(field string) {
 	r.rest = strings.TrimPrefix(r.rest, " ")
 	if r.sign == ' ' && field != "." && field != "D" && r.pre+r.post == 0 {

@@ -6,10 +6,10 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// numberFields are the template patterns of to_char and to_number for numbers.
+// numberFields lists the template patterns that to_char and to_number accept for numbers.
 const numberFields = "EEEE FM MI PL PR RN SG SP TH . , 0 9 B C D G L S V"
 
-// signPlace is where the sign of S goes.
+// signPlace is the position of the sign for the S pattern.
 type signPlace uint8
 
 const (
@@ -18,13 +18,13 @@ const (
 	signAfter
 )
 
-// numberTemplate is a template for numbers, in PostgreSQL's terms (NUMDesc).
+// numberTemplate is a parsed number template. It corresponds to PostgreSQL's NUMDesc.
 type numberTemplate struct {
 	items              []numberItem
-	pre, post, multi   int // digits before and behind the point, and behind V
-	zeroStart, zeroEnd int // places of the first and the last 0
+	pre, post, multi   int // number of digits before the decimal point, after it, and after V
+	zeroStart, zeroEnd int // positions of the first and the last 0
 	lsign              signPlace
-	preSign            int // digits in front of S
+	preSign            int // number of digits before S
 
 	fill, decimal, zero, bracket, minus, plus, roman, scientific, multiply bool
 }
@@ -66,9 +66,8 @@ func parseNumberTemplate(s string) (*numberTemplate, error) {
 	return t, nil
 }
 
-// templateLiteral reads what a template has beside its patterns: a character, or a text
-// between double quotes. A backslash quotes any character there, and outside only a
-// double quote.
+// templateLiteral reads a literal from a template: a single character or a double-quoted string. Inside double
+// quotes a backslash escapes any character. Outside them it escapes only a double quote.
 func templateLiteral(s string) (literal, rest string) {
 	if s[0] != '"' {
 		if strings.HasPrefix(s, `\"`) {
@@ -90,7 +89,7 @@ func templateLiteral(s string) (literal, rest string) {
 	return b.String(), ""
 }
 
-// add takes a field into account.
+// add updates the template for one pattern, and rejects invalid combinations.
 func (t *numberTemplate) add(field string) error {
 	switch {
 	case t.scientific && field == "EEEE":

@@ -13,17 +13,16 @@ import (
 
 // The limits and scales of PostgreSQL's numeric.
 const (
-	minSigDigits    = 16   // significant digits that inexact results have at least
-	maxDisplayScale = 1000 // scale that inexact results have at most
+	minSigDigits    = 16   // minimum significant digits of an inexact result
+	maxDisplayScale = 1000 // maximum scale of an inexact result
 	maxScale        = 16383
-	maxWeight       = 131072 // digits in front of the point
+	maxWeight       = 131072 // maximum digits before the decimal point
 )
 
 // exact computes sums and products without rounding.
 var exact = apd.BaseContext.WithPrecision(0)
 
-// num is a finite numeric as an integer and the number of its digits behind the
-// point.
+// scaledInt represents the finite numeric coef / 10^scale.
 type num struct {
 	coef  *big.Int
 	scale int
@@ -41,7 +40,7 @@ func numOf(d *apd.Decimal) num {
 	return num{c, -int(d.Exponent)}
 }
 
-// pow10 is 10^n, which must not be changed.
+// pow10 returns 10^n. The caller must not modify the result.
 func pow10(n int) *big.Int {
 	if small := smallPowers(); n < len(small) {
 		return small[n]
@@ -57,7 +56,7 @@ var smallPowers = sync.OnceValue(func() []*big.Int {
 	return list
 })
 
-// datum returns the value; an error where it has too many digits.
+// datum converts n to a numeric datum. It fails if n has too many digits.
 func (n num) datum() (datum.Datum, error) {
 	if n.coef.BitLen() > (maxWeight+maxScale)*4 || digitsOf(n.coef)-n.scale > maxWeight {
 		return datum.Datum{}, numericOverflow()
@@ -76,7 +75,7 @@ func numericOverflow() error {
 	return pgerror.New(pgerror.NumericValueOutOfRange, "value overflows numeric format")
 }
 
-// digitsOf is the number of decimal digits; 0 for zero.
+// digitsOf returns the number of decimal digits of c, or 0 if c is zero.
 func digitsOf(c *big.Int) int {
 	if c.Sign() == 0 {
 		return 0
@@ -100,7 +99,7 @@ func (n num) round(scale int) num {
 	return num{q, scale}
 }
 
-// trunc cuts digits off to a scale, which may be negative.
+// trunc truncates to a scale, which may be negative.
 func (n num) trunc(scale int) num {
 	if scale >= n.scale {
 		return n.round(scale)
@@ -122,8 +121,8 @@ func divRound(a, b *big.Int) *big.Int {
 	return q
 }
 
-// weight is the position of the first base-10000 digit, and that digit: the
-// shape in which PostgreSQL holds a numeric and estimates the size of results.
+// weight returns the position and the value of the first base-10000 digit. PostgreSQL stores numerics in that base
+// and uses these two numbers to estimate the size of results.
 func (n num) weight() (weight int, first int) {
 	digits := digitsOf(n.coef)
 	if digits == 0 {
@@ -155,7 +154,7 @@ func clampScale(scale int, atLeast ...int) int {
 	return min(max(scale, 0), maxDisplayScale)
 }
 
-// special reports whether a value is NaN or infinite.
+// isNonFinite reports whether a value is NaN or infinite.
 func special(d *apd.Decimal) bool { return d.Form != apd.Finite }
 
 func nan(d *apd.Decimal) bool { return d.Form == apd.NaN || d.Form == apd.NaNSignaling }
@@ -206,7 +205,7 @@ func numericSum(a, b datum.Datum, subtract bool) (datum.Datum, error) {
 	return fitNumeric(&z)
 }
 
-// fitNumeric refuses a result with too many digits.
+// fitNumeric converts z to a datum, or fails if it has too many digits.
 func fitNumeric(z *apd.Decimal) (datum.Datum, error) {
 	if z.Coeff.BitLen() > maxWeight*3 && int(z.NumDigits())+int(z.Exponent) > maxWeight {
 		return datum.Datum{}, numericOverflow()
@@ -250,7 +249,8 @@ func numericMul(a, b datum.Datum) (datum.Datum, error) {
 	return fitNumeric(&z)
 }
 
-// smallProduct multiplies small numerics; false where the product is none.
+// smallProduct multiplies two numerics with int64 arithmetic. It returns false if an operand or the product does
+// not fit.
 func smallProduct(a, b *datum.Datum) (datum.Datum, bool) {
 	x, s, small := a.SmallNumeric()
 	y, t, ok := b.SmallNumeric()
@@ -275,7 +275,7 @@ func numericDiv(a, b datum.Datum) (datum.Datum, error) {
 	return quotient(p, q, divScale(p, q)).datum()
 }
 
-// divScale is PostgreSQL's select_div_scale.
+// divScale returns the scale of a quotient, like PostgreSQL's select_div_scale.
 func divScale(p, q num) int {
 	w1, f1 := p.weight()
 	w2, f2 := q.weight()
@@ -286,7 +286,7 @@ func divScale(p, q num) int {
 	return clampScale(minSigDigits-qw*4, p.scale, q.scale)
 }
 
-// quotient divides, rounded to a scale.
+// quotient returns p/q, rounded to scale.
 func quotient(p, q num, scale int) num {
 	a, b := new(big.Int).Set(p.coef), q.coef
 	if shift := scale + q.scale - p.scale; shift >= 0 {
@@ -310,7 +310,7 @@ func specialDiv(x, y *apd.Decimal) (datum.Datum, error) {
 	return datum.NewNumeric(apd.New(0, 0)), nil
 }
 
-// numericDivTrunc is div(): the quotient, cut to an integer.
+// numericDivTrunc implements div(), the quotient truncated to an integer.
 func numericDivTrunc(a, b datum.Datum) (datum.Datum, error) {
 	x, y := a.Numeric(), b.Numeric()
 	if special(x) || special(y) {
@@ -323,7 +323,7 @@ func numericDivTrunc(a, b datum.Datum) (datum.Datum, error) {
 	return num{new(big.Int).Quo(p.coef, q.coef), 0}.datum()
 }
 
-// align brings two numbers to the greater scale.
+// align rescales two numbers to the greater of their scales.
 func align(p, q num) (num, num) {
 	s := max(p.scale, q.scale)
 	return p.round(s), q.round(s)
@@ -385,7 +385,8 @@ func numericTrunc(a, scale datum.Datum) (datum.Datum, error) {
 	return numOf(a.Numeric()).trunc(boundScale(scale.Int())).datum()
 }
 
-// boundScale has the most digits that a number can have on either side of the point.
+// boundScale clamps a scale to the maximum number of digits that a numeric can have on either side of the decimal
+// point.
 func boundScale(n int64) int { return int(min(max(n, -131073), 16383)) }
 
 func numericRound0(a datum.Datum) (datum.Datum, error) { return numericRound(a, datum.NewInt(0)) }
@@ -396,7 +397,7 @@ func numericCeil(a datum.Datum) (datum.Datum, error) { return toward(a, 1) }
 
 func numericFloor(a datum.Datum) (datum.Datum, error) { return toward(a, -1) }
 
-// toward rounds to the next integer in a direction.
+// roundToward rounds to an integer, upward if sign is 1 and downward if sign is -1.
 func toward(a datum.Datum, sign int) (datum.Datum, error) {
 	if special(a.Numeric()) {
 		return a, nil
@@ -430,8 +431,8 @@ func numericTrimScale(a datum.Datum) (datum.Datum, error) {
 	return trimmed(numOf(a.Numeric())).datum()
 }
 
-// trimmed drops zeros at the end of the fraction: as many at once as there may be, then half
-// as many, and so on.
+// trimmed removes trailing zeros from the fraction. It first tries to remove the maximum possible number at once,
+// then half as many, and so on.
 func trimmed(n num) num {
 	if n.coef.Sign() == 0 {
 		return num{n.coef, 0}
@@ -472,8 +473,8 @@ func numericLCM(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return num{l.Abs(l), p.scale}.datum()
 }
 
-// gcd is gcd of numbers that may be long: they are made shorter, by Euclid's algorithm, until
-// the rest takes a moment.
+// gcd returns the greatest common divisor of numbers that may be very large. It runs interruptible steps of
+// Euclid's algorithm until the numbers are small enough to finish quickly.
 func (e *Env) gcd(a, b *big.Int) *big.Int {
 	const short = 64 << 10 // bits
 	for a.BitLen() > short && b.Sign() != 0 && e.Spend(int64(a.BitLen()/16)) == nil {
@@ -481,7 +482,7 @@ func (e *Env) gcd(a, b *big.Int) *big.Int {
 	}
 	_ = e.Spend(int64(min(a.BitLen(), short)) * int64(min(b.BitLen(), short)) / 2048)
 	if a.BitLen() > short {
-		return new(big.Int).Abs(a) // b is 0, or evaluation has to end
+		return new(big.Int).Abs(a) // b is 0, or evaluation was stopped
 	}
 	return gcd(a, b)
 }
@@ -490,15 +491,15 @@ func gcd(a, b *big.Int) *big.Int {
 	return new(big.Int).GCD(nil, nil, new(big.Int).Abs(a), new(big.Int).Abs(b))
 }
 
-// intSqrt is big.Int's Sqrt, which goes on dividing by numbers of full length. Here the root of
-// the upper half gives half of the digits, and one step of Newton's the rest.
+// intSqrt returns the same result as big.Int.Sqrt, which repeatedly divides full-length numbers. intSqrt instead
+// gets half of the digits from the root of the upper half, and the remainder from one Newton step.
 func intSqrt(c *big.Int) *big.Int {
 	if c.BitLen() <= 4096 {
 		return new(big.Int).Sqrt(c)
 	}
 	shift := uint(c.BitLen() / 4)
 	x := intSqrt(new(big.Int).Rsh(c, 2*shift))
-	x.Lsh(x.Add(x, big.NewInt(1)), shift) // not below the root
+	x.Lsh(x.Add(x, big.NewInt(1)), shift) // x is now at least the root
 	x.Rsh(x.Add(x, new(big.Int).Quo(c, x)), 1)
 	for new(big.Int).Mul(x, x).Cmp(c) > 0 {
 		x.Sub(x, big.NewInt(1))
@@ -520,7 +521,7 @@ func factorial(a datum.Datum) (datum.Datum, error) {
 	return num{new(big.Int).MulRange(1, n), 0}.datum()
 }
 
-// numericFloat is the nearest float of a numeric.
+// numericFloat returns the float that is nearest to a numeric.
 func numericFloat(d *apd.Decimal) float64 {
 	switch {
 	case nan(d):
@@ -529,7 +530,7 @@ func numericFloat(d *apd.Decimal) float64 {
 		return math.Inf(-1)
 	case special(d):
 		return math.Inf(1)
-	case d.Coeff.BitLen()*3/10+int(d.Exponent) > 400: // to write all its digits would take long
+	case d.Coeff.BitLen()*3/10+int(d.Exponent) > 400: // avoid the slow conversion of all digits
 		return math.Inf(d.Sign())
 	}
 	f, _ := d.Float64()

@@ -5,17 +5,17 @@ import (
 	"math/big"
 )
 
-// Logarithms and powers are computed with binary numbers of just the precision that
-// their result needs, and rounded to its decimal scale at the end.
+// Logarithms and powers are computed in binary floating point, with just the precision that the result needs, and
+// are rounded to the decimal scale at the end.
 
-// guardBits are computed beyond the result's precision: a result is rounded wrongly if
-// all of them are 0 or 1.
+// guardBits is the number of extra bits computed beyond the result's precision. A result can be rounded incorrectly
+// only if these bits are all 0 or all 1.
 const guardBits = 40
 
-// bitsFor is the precision that so many decimal digits need.
+// bitsFor returns the binary precision needed for the given number of decimal digits, including guardBits.
 func bitsFor(digits int) uint { return uint(float64(max(digits, 0))*3.3219281) + guardBits }
 
-// float converts a number to a precision.
+// float converts n to a big.Float with the given precision in bits.
 func (n num) float(precision uint) *big.Float {
 	f := new(big.Float).SetPrec(precision).SetInt(n.coef)
 	if n.scale == 0 {
@@ -37,20 +37,21 @@ func roundFloat(f *big.Float, scale int) num {
 	return num{n, scale}
 }
 
-// productWork is what it costs to multiply numbers of so many bits.
+// productWork returns the work charged for multiplying two numbers of the given size in bits.
 func productWork(bits uint) int64 {
 	words := int64(bits / 64)
 	return callWork + words*words/4
 }
 
-// expOf is e^x with a relative error of about 2^-precision. x is below 2^20.
+// expOf returns e^x with a relative error of about 2^-precision. x must be less than 2^20.
 func expOf(env *Env, x *big.Float, precision uint) *big.Float {
-	// e^x = (e^(x/2^halvings))^(2^halvings): as many squarings as terms of the series.
+	// e^x = (e^(x/2^halvings))^(2^halvings). halvings is chosen so that there are about as many squarings as terms
+	// of the series.
 	halvings := int(math.Sqrt(float64(precision)))
 	if x.Sign() != 0 {
 		halvings = max(halvings+x.MantExp(nil), 0)
 	}
-	point := precision + uint(halvings) + 8 // bits behind it
+	point := precision + uint(halvings) + 8 // fractional bits of the fixed-point numbers
 	r, _ := new(big.Float).SetMantExp(x, int(point)-halvings).Int(nil)
 	one := new(big.Int).Lsh(big.NewInt(1), point)
 	sum, term, n := new(big.Int).Add(one, r), new(big.Int).Set(r), new(big.Int)
@@ -76,7 +77,7 @@ func expOf(env *Env, x *big.Float, precision uint) *big.Float {
 	return z
 }
 
-// lnOf is the logarithm of a positive number with an absolute error of about 2^-precision.
+// lnOf returns the natural logarithm of a positive number with an absolute error of about 2^-precision.
 func lnOf(env *Env, x *big.Float, precision uint) *big.Float {
 	mantissa := new(big.Float)
 	exponent := x.MantExp(mantissa)
@@ -101,7 +102,7 @@ func lnOf(env *Env, x *big.Float, precision uint) *big.Float {
 	return sum
 }
 
-// powerOf is x^n for n of 0 or more, with a relative error of about n/2^precision.
+// powerOf returns x^n for n >= 0, with a relative error of about n/2^precision.
 func powerOf(env *Env, x *big.Float, n uint64, precision uint) *big.Float {
 	z := new(big.Float).SetPrec(precision).SetInt64(1)
 	for square := new(big.Float).SetPrec(precision).Set(x); n > 0 && env.Spend(2*productWork(precision)) == nil; n >>= 1 {

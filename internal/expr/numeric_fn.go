@@ -26,7 +26,7 @@ func numericSqrt(a datum.Datum) (datum.Datum, error) {
 	return sqrtTo(n, clampScale(minSigDigits-((w+1)*4/2-1), n.scale)).datum()
 }
 
-// sqrtTo is the square root of a number that is not negative, rounded to a scale.
+// sqrtTo returns the square root of a non-negative number, rounded to scale.
 func sqrtTo(n num, scale int) num {
 	// sqrt(coef * 10^(2*(scale+1)-n.scale)) has one digit more than is needed.
 	c := new(big.Int).Set(n.coef)
@@ -38,14 +38,14 @@ func sqrtTo(n num, scale int) num {
 	return num{squareRoot(c), scale + 1}.round(scale)
 }
 
-// squareRoot is big.Int.Sqrt, begun with the root that a float has.
+// squareRoot is like big.Int.Sqrt, but uses the floating-point root as the initial estimate.
 func squareRoot(c *big.Int) *big.Int {
 	if c.BitLen() > 1000 || c.Sign() == 0 {
 		return intSqrt(c)
 	}
 	f, _ := new(big.Float).SetInt(c).Float64()
 	root, _ := big.NewFloat(math.Sqrt(f) * (1 + 1e-15)).Int(nil)
-	root.Add(root, big.NewInt(1)) // from above, Newton's steps go down to the root
+	root.Add(root, big.NewInt(1)) // Newton's method converges from above
 	for next := new(big.Int); ; root, next = next, root {
 		next.Quo(c, root)
 		next.Rsh(next.Add(next, root), 1)
@@ -55,7 +55,7 @@ func squareRoot(c *big.Int) *big.Int {
 	}
 }
 
-// maxExponent is from where on PostgreSQL does not raise e to a power, nor to the negative of it.
+// maxExponent is the absolute value of x from which PostgreSQL no longer computes e^x.
 const maxExponent = 6000
 
 func numericExp(env *Env, a datum.Datum) (datum.Datum, error) {
@@ -81,7 +81,7 @@ func numericExp(env *Env, a datum.Datum) (datum.Datum, error) {
 	return roundFloat(expOf(env, numOf(x).float(precision+16), precision), scale).datum()
 }
 
-// checkLog refuses what has no logarithm.
+// checkLog returns an error if a number with the given sign has no logarithm.
 func checkLog(sign int) error {
 	switch {
 	case sign == 0:
@@ -105,8 +105,8 @@ func numericLn(env *Env, a datum.Datum) (datum.Datum, error) {
 	return roundFloat(lnOf(env, numOf(x).float(precision), precision), scale).datum()
 }
 
-// lnWeight is PostgreSQL's estimate_ln_dweight: about the number of digits of
-// the logarithm's integer part, less one.
+// lnWeight corresponds to PostgreSQL's estimate_ln_dweight. It returns roughly the number of digits in the integer
+// part of ln(n), minus one.
 func lnWeight(n num) int {
 	f := numericFloat(decimalOf(n))
 	if f >= 0.9 && f <= 1.1 {
@@ -123,8 +123,7 @@ func lnWeight(n num) int {
 	return int(math.Log10(math.Abs(n.nearLn())))
 }
 
-// nearLn is about the logarithm of a number's absolute value, which is not 0 but may be
-// beyond what a float can hold.
+// nearLn returns an approximation of ln(|n|). n must not be zero, but it may be outside the range of a float.
 func (n num) nearLn() float64 {
 	m := new(big.Float)
 	e := new(big.Float).SetInt(n.coef).MantExp(m)
@@ -142,7 +141,7 @@ func numericLog10(env *Env, a datum.Datum) (datum.Datum, error) {
 	return numericLog(env, datum.NewNumeric(apd.New(10, 0)), a)
 }
 
-// numericLog is log(base, x).
+// numericLog implements log(base, x).
 func numericLog(env *Env, b, a datum.Datum) (datum.Datum, error) {
 	base, x := b.Numeric(), a.Numeric()
 	if nan(base) || nan(x) {
@@ -164,7 +163,7 @@ func numericLog(env *Env, b, a datum.Datum) (datum.Datum, error) {
 	divisor := lnWeight(numOf(base))
 	weight := lnWeight(numOf(x)) - divisor
 	scale := clampScale(minSigDigits-weight, datum.Scale(base), datum.Scale(x))
-	// An error of the divisor counts for more the smaller that, and the greater the result is.
+	// The smaller the divisor and the larger the result, the more an error in the divisor is amplified.
 	precision := bitsFor(scale + max(weight, 0) + max(-divisor, 0) + 1)
 	ln := func(d *apd.Decimal) *big.Float { return lnOf(env, numOf(d).float(precision), precision) }
 	q := ln(base)
@@ -197,7 +196,7 @@ func numericPower(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return fractionPower(env, x, y)
 }
 
-// integerPower computes exact powers of small results exactly and rounds them.
+// integerPower returns x^e. If the exact power is small enough, it computes it exactly and then rounds.
 func integerPower(env *Env, x num, e int) (datum.Datum, error) {
 	scale := clampScale(minSigDigits, x.scale)
 	if x.coef.Sign() == 0 {
@@ -236,7 +235,7 @@ func integerPower(env *Env, x num, e int) (datum.Datum, error) {
 func fractionPower(env *Env, x, y *apd.Decimal) (datum.Datum, error) {
 	ax := decimalOf(numOf(x))
 	ax.Negative = false
-	// PostgreSQL estimates the result's size, and so its scale, with eight digits.
+	// PostgreSQL estimates the size of the result, and thus its scale, with eight digits of precision.
 	unit := math.Pow10(8 - lnWeight(numOf(ax)))
 	lead := math.Round(math.Round(numOf(ax).nearLn()*unit)*numericFloat(y)) / unit
 	if math.IsNaN(lead) || math.Abs(lead) >= maxExponent {
@@ -249,7 +248,7 @@ func fractionPower(env *Env, x, y *apd.Decimal) (datum.Datum, error) {
 	scale := clampScale(minSigDigits-int(val), datum.Scale(x), datum.Scale(y))
 	precision := bitsFor(int(val) + 1 + scale)
 	factor := numOf(y).float(precision + 16)
-	more := uint(max(factor.MantExp(nil), 0)) // bits that the factor takes from the logarithm
+	more := uint(max(factor.MantExp(nil), 0)) // bits of the logarithm's precision lost by multiplying
 	ln := lnOf(env, numOf(ax).float(precision+16+more), precision+more)
 	z := expOf(env, factor.Mul(factor, ln), precision)
 	if x.Negative && trimmed(numOf(y)).coef.Bit(0) == 1 {

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// opcode names what Call.Eval computes by itself, without a call through a
-// pointer. It is not stored.
+// opcode identifies an operation that Call.Eval performs inline, without an indirect function call. Opcodes are not
+// part of the encoding.
 type opcode uint8
 
 const (
@@ -64,7 +64,7 @@ const (
 	opFloat8Div
 )
 
-// compareInt decides an integer comparison.
+// compareInt applies an integer comparison opcode to a and b.
 func compareInt(op opcode, a, b int64) bool {
 	switch op {
 	case opIntEq:
@@ -81,8 +81,8 @@ func compareInt(op opcode, a, b int64) bool {
 	return a >= b
 }
 
-// apply computes a binary operator on values that are not NULL. Values come by
-// pointer because a Datum is too wide for registers.
+// apply applies a binary operator to non-NULL values. It takes pointers because a Datum is too large to be passed
+// in registers.
 func apply(op opcode, a, b *datum.Datum) (datum.Datum, error) {
 	switch op {
 	case opIntEq, opIntNe, opIntLt, opIntLe, opIntGt, opIntGe:
@@ -117,7 +117,7 @@ func apply(op opcode, a, b *datum.Datum) (datum.Datum, error) {
 	return intArith(op, a.Int(), b.Int())
 }
 
-// apply is apply for values that may be long.
+// apply is like the function apply, but supports values that may be large by charging the work to e.
 func (e *Env) apply(op opcode, a, b *datum.Datum) (datum.Datum, error) {
 	switch op {
 	case opLike, opNotLike:
@@ -214,8 +214,8 @@ func rangeError(what string) error {
 
 func divisionByZero() error { return pgerror.New(pgerror.DivisionByZero, "division by zero") }
 
-// floatArith fails as PostgreSQL does where finite operands give an infinite
-// result, or a zero that is none.
+// floatArith applies an arithmetic opcode to floats. Like PostgreSQL, it fails if finite operands overflow to
+// infinity or underflow to zero.
 func floatArith(op opcode, a, b float64) (datum.Datum, error) {
 	var c float64
 	underflow := false
@@ -251,7 +251,7 @@ func floatUnderflow() error {
 	return pgerror.New(pgerror.NumericValueOutOfRange, "value out of range: underflow")
 }
 
-// compareAs orders two values of a type.
+// compareAs compares two values of the same type.
 func compareAs(_ datum.Type, a, b datum.Datum) int { return datum.Compare(a, b) }
 
 // orderable fails with 42883 for types without an order.

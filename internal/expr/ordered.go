@@ -6,22 +6,24 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Ordered is the accumulator of an aggregate that takes its rows in an order: one with DISTINCT or ORDER BY,
-// or an ordered-set aggregate. Who bounds memory can take the rows from it, and give them back in the end.
+// OrderedAccumulator is the accumulator for an aggregate that must sort its input: an aggregate with DISTINCT or
+// ORDER BY, or an ordered-set aggregate. To limit memory use, the caller can remove the buffered rows with Take and
+// later pass all rows to FinalOf.
 type Ordered struct {
 	env    *Env
 	a      *Aggregate
 	order  []RowOrder
-	direct []datum.Datum // the direct arguments of an ordered-set aggregate; nil until a row has come
+	direct []datum.Datum // direct arguments of an ordered-set aggregate; nil before the first row
 	rows   [][]datum.Datum
 	size   int
-	// seen, for DISTINCT, are the last rows by the hash of their arguments, counted from 1, and before those with
-	// the same hash before each row.
+	// seen and prevSameHash form a chained hash table for DISTINCT. seen maps a hash of the arguments to the number
+	// of the latest row with that hash, counted from 1. prevSameHash holds, for each row, the number of the
+	// previous row with the same hash, or 0.
 	seen   map[uint64]int32
 	before []int32
 }
 
-// RowOrder is a column by which rows are sorted.
+// RowOrder is one sort key: a column and its direction.
 type RowOrder struct {
 	Column     int
 	Descending bool
@@ -36,7 +38,8 @@ func newOrdered(env *Env, a *Aggregate) *Ordered {
 	return o
 }
 
-// rowOrder is by ORDER BY, and then by the arguments where there is DISTINCT. An ordered-set aggregate keeps no arguments.
+// rowOrder returns the sort keys of the buffered rows: the ORDER BY keys, followed by the arguments if DISTINCT is
+// used. The rows of an ordered-set aggregate do not contain the arguments.
 func (a *Aggregate) rowOrder() []RowOrder {
 	first := len(a.Args)
 	if a.Fn.ordered {
@@ -79,7 +82,8 @@ func (o *Ordered) Add(args []datum.Datum) error {
 	return nil
 }
 
-// known reports whether a row before had equal arguments, and else notes those of the next row.
+// isDuplicate reports whether an earlier row had equal arguments. If not, it records args for the row that is about
+// to be added.
 func (o *Ordered) known(args []datum.Datum) (bool, error) {
 	var hash uint64
 	for _, d := range args {
@@ -98,7 +102,7 @@ func (o *Ordered) known(args []datum.Datum) (bool, error) {
 	return false, nil
 }
 
-// AppendPartial implements Accumulator: there is no partial state.
+// AppendPartial implements Accumulator. There is no partial state, so it appends nothing.
 func (o *Ordered) AppendPartial(dst []datum.Datum) []datum.Datum { return dst }
 
 // Merge implements Accumulator.
@@ -107,7 +111,7 @@ func (o *Ordered) Merge([]datum.Datum) error { return noPartial() }
 // Size implements Accumulator.
 func (o *Ordered) Size() int { return 64 + o.size }
 
-// Order is that of the rows that Take and FinalOf have.
+// Order returns the sort order of the rows that Take returns and FinalOf expects.
 func (o *Ordered) Order() []RowOrder { return o.order }
 
 func (o *Ordered) compare(x, y []datum.Datum) int {
@@ -119,7 +123,7 @@ func (o *Ordered) compare(x, y []datum.Datum) int {
 	return 0
 }
 
-// Take sorts the rows that were added, and gives them away.
+// Take removes the buffered rows from the accumulator and returns them sorted.
 func (o *Ordered) Take() ([][]datum.Datum, error) {
 	rows := o.rows
 	o.rows, o.size, o.before = nil, 0, nil
@@ -139,8 +143,9 @@ func (o *Ordered) Final() (datum.Datum, error) {
 	})
 }
 
-// FinalOf is Final for n rows, some of which Take may have given several times. next gives them in their order; it
-// is called at most n times, and what it returns is valid until the next call.
+// FinalOf is like Final for n rows that the caller supplies. Rows from different calls of Take may be duplicates.
+// next must return the rows in sort order, and is called at most n times. Each row needs to remain valid only until
+// the next call.
 func (o *Ordered) FinalOf(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	read := func() ([]datum.Datum, error) {
 		if err := o.env.Spend(callWork); err != nil {

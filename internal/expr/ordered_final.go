@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// finalOfSet is the value of an ordered-set aggregate.
+// finalOfSet computes the result of an ordered-set aggregate.
 func (o *Ordered) finalOfSet(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
-	if o.direct == nil { // no row has come; what they are does not depend on one
+	if o.direct == nil { // no input rows, but the direct arguments do not depend on a row
 		o.env.Row = nil
 		for _, x := range o.a.Args {
 			v, err := x.Eval(o.env)
@@ -40,10 +40,10 @@ func (o *Ordered) finalOfSet(n int, next func() ([]datum.Datum, error)) (datum.D
 	return datum.NewArrayDims(t, fractions.Dims, elems), nil
 }
 
-// percentiles are the values below which fractions of the rows are.
+// percentiles returns the percentile of the n sorted rows for each of the fractions.
 func (o *Ordered) percentiles(fractions []datum.Datum, n int, next func() ([]datum.Datum, error)) ([]datum.Datum, error) {
 	values := make([]datum.Datum, len(fractions))
-	ascending := make([]int, 0, len(fractions)) // places of the fractions that are no NULLs
+	ascending := make([]int, 0, len(fractions)) // indexes of the non-NULL fractions
 	for i, f := range fractions {
 		if f.IsNull() {
 			continue
@@ -78,8 +78,8 @@ func (o *Ordered) percentiles(fractions []datum.Datum, n int, next func() ([]dat
 	return values, nil
 }
 
-// position returns the rows, counted from 1, between which a fraction of n rows ends, and how far it is from the first to
-// the second.
+// position returns the two rows, counted from 1, between which a percentile of n rows lies. part is the
+// percentile's relative distance from the first row to the second.
 func (o *Ordered) position(fraction float64, n int) (low, high int, part float64) {
 	if o.a.Fn.Name == "percentile_disc" {
 		at := max(1, int(math.Ceil(fraction*float64(n))))
@@ -89,7 +89,7 @@ func (o *Ordered) position(fraction float64, n int) (low, high int, part float64
 	return int(math.Floor(at)) + 1, int(math.Ceil(at)) + 1, at - math.Floor(at)
 }
 
-// between is the value that is so far from one to another.
+// interpolate returns low + part*(high-low) for floats or intervals.
 func between(low, high datum.Datum, part float64) (datum.Datum, error) {
 	if part == 0 {
 		return low, nil
@@ -107,7 +107,7 @@ func between(low, high datum.Datum, part float64) (datum.Datum, error) {
 	return intervalAdd(d, low)
 }
 
-// mode is the value that most rows have; the first of several.
+// mode returns the most frequent value. In a tie it returns the first in sort order.
 func (o *Ordered) mode(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	var best, value datum.Datum
 	most, equal := 0, 0
@@ -126,7 +126,7 @@ func (o *Ordered) mode(n int, next func() ([]datum.Datum, error)) (datum.Datum, 
 	return best, nil
 }
 
-// hypothetical is where a row of the direct arguments would stand.
+// hypothetical computes a hypothetical-set aggregate: the rank that a row made of the direct arguments would have.
 func (o *Ordered) hypothetical(n int, next func() ([]datum.Datum, error)) (datum.Datum, error) {
 	before, different, peers := 0, 0, 0
 	var last []datum.Datum

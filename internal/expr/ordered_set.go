@@ -7,12 +7,12 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...): their Args are the direct
-// arguments, which are the same for all rows of a group, and OrderBy is what they are computed from.
-// They have no encoding that Decode accepts: partitions send the rows.
+// Ordered-set aggregates are called with WITHIN GROUP (ORDER BY ...). Their Args are the direct arguments, which
+// are the same for all rows of a group, and OrderBy holds the aggregated arguments. They cannot be decoded, so they
+// are never pushed down, and partitions send the rows instead.
 
-// orderedTable holds those whose ORDER BY has one column, with the oids that they have in
-// PostgreSQL: the types are those of the direct arguments, and then that of the column.
+// orderedTable lists the ordered-set aggregates that take one ORDER BY column, with their PostgreSQL OIDs. The
+// argument types are those of the direct arguments, followed by that of the column.
 var orderedTable = [...]aggregateRow{
 	{3974, "percentile_cont", "float8,float8", "float8", "", nil},
 	{3976, "percentile_cont", "float8,interval", "interval", "", nil},
@@ -23,7 +23,7 @@ var orderedTable = [...]aggregateRow{
 	{3984, "mode", "anyelement", "anyelement", "", nil},
 }
 
-// hypotheticalTable holds those that say where a row would stand: its values are the direct arguments.
+// hypotheticalTable lists the hypothetical-set aggregates, which rank a row made of the direct arguments.
 var hypotheticalTable = [...]struct {
 	id     uint32
 	name   string
@@ -32,12 +32,12 @@ var hypotheticalTable = [...]struct {
 	{3986, "rank", datum.Int8}, {3992, "dense_rank", datum.Int8}, {3988, "percent_rank", datum.Float8}, {3990, "cume_dist", datum.Float8},
 }
 
-// IsOrderedSet reports whether an aggregate of that name is called with WITHIN GROUP alone.
+// IsOrderedSet reports whether name is an aggregate that can be called only with WITHIN GROUP.
 func IsOrderedSet(name string) bool {
 	return slices.ContainsFunc(orderedTable[:], func(r aggregateRow) bool { return r.name == name })
 }
 
-// NewOrderedSet calls an ordered-set aggregate. Errors as those of NewFunction.
+// NewOrderedSet builds a call of an ordered-set aggregate. It fails with the same errors as NewFunction.
 func NewOrderedSet(name string, direct []Expr, order []AggregateOrder, filter Expr) (*Aggregate, error) {
 	args := slices.Clone(direct)
 	for _, o := range order {
@@ -96,7 +96,8 @@ func noOrderedSet(name string, types []datum.Type) *pgerror.Error {
 		WithHint("No aggregate function matches the given name and argument types. Perhaps you misplaced ORDER BY; ORDER BY must appear after all regular arguments of the aggregate.")
 }
 
-// resolveHypothetical brings each direct argument and the column that it is compared with to one type.
+// resolveHypothetical resolves a hypothetical-set aggregate. It coerces each direct argument and the corresponding
+// ORDER BY column to their common type.
 func (a *Aggregate) resolveHypothetical(name string, args []Expr, direct int) ([]Expr, error) {
 	types := make([]datum.Type, len(args))
 	for i, x := range args {

@@ -5,17 +5,16 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// ParamTypes infers the types of a statement's parameters while it is bound.
-// The first place that asks an undeclared parameter for a type decides; later
-// ones see that type.
+// ParamTypes infers the types of a statement's parameters during binding. The first context that requires a type
+// for an undeclared parameter determines the type, and later uses see that type.
 type ParamTypes struct {
 	types  []datum.Type
-	places []datum.Type // that have decided, with their modifiers; zero where none has
-	domain []int        // the parameters whose places are of domains
+	places []datum.Type // type and modifier required by the deciding context; zero if none
+	domain []int        // indexes of the parameters whose context requires a domain
 }
 
-// NewParamTypes starts with the types that the client declared (datum.Unknown or
-// the zero Type where it did not).
+// NewParamTypes returns a ParamTypes that starts with the types declared by the client. An undeclared parameter has
+// datum.Unknown or the zero Type.
 func NewParamTypes(declared []datum.Type) *ParamTypes {
 	p := &ParamTypes{types: append([]datum.Type(nil), declared...)}
 	for i := range p.types {
@@ -24,7 +23,7 @@ func NewParamTypes(declared []datum.Type) *ParamTypes {
 	return p
 }
 
-// MaxParams is the number of parameters that a statement may have.
+// MaxParams is the maximum number of parameters of a statement.
 const MaxParams = 65535
 
 // Param returns parameter $(index+1) with the type known so far.
@@ -36,11 +35,11 @@ func (p *ParamTypes) Param(index int) (*Param, error) {
 	return &Param{Index: index, Typ: p.types[index], types: p, kind: valueKind(p.types[index])}, nil
 }
 
-// Types returns the types known so far; those not known are datum.Unknown.
+// Types returns the types inferred so far. An undetermined parameter has datum.Unknown.
 func (p *ParamTypes) Types() []datum.Type { return p.types }
 
-// Places returns the types known so far with the modifiers of the places that have decided
-// them: numeric(6, 2) where the parameter is of type numeric.
+// TypesWithModifiers is like Types, but includes the type modifier of the context that determined each type. For
+// example, it returns numeric(6, 2) for a parameter of type numeric that is assigned to such a column.
 func (p *ParamTypes) Places() []datum.Type {
 	out := append([]datum.Type(nil), p.types...)
 	for i, t := range p.places {
@@ -51,7 +50,8 @@ func (p *ParamTypes) Places() []datum.Type {
 	return out
 }
 
-// Inputs returns the types that values are read as: those of Types, and with its modifier the type below a domain.
+// Inputs returns the types with which parameter values must be parsed. They equal Types, except that a domain
+// parameter has the domain's base type including its modifier.
 func (p *ParamTypes) Inputs() []datum.Type {
 	if len(p.domain) == 0 {
 		return p.types
@@ -65,7 +65,8 @@ func (p *ParamTypes) Inputs() []datum.Type {
 	return out
 }
 
-// WantDomain is called before x is converted to a domain. A parameter of unknown type is of that domain then.
+// MarkDomainParam must be called before x is coerced to a domain. If x is a parameter of unknown type, it records
+// that the parameter belongs to a domain.
 func WantDomain(x Expr) {
 	if e, ok := x.(*Param); ok && e.types != nil && e.types.types[e.Index] == datum.Unknown {
 		e.types.domain = append(e.types.domain, e.Index)
@@ -94,7 +95,7 @@ func (p *ParamTypes) grow(index int) {
 	}
 }
 
-// decide gives a parameter of unknown type the type that its place wants.
+// inferType gives a parameter of unknown type the type that its context requires.
 func (e *Param) decide(to datum.Type) (*Param, error) {
 	place := to
 	to.Mod = -1

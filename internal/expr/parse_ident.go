@@ -7,14 +7,15 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// parseIdent takes a name with dots apart. What follows it is an error, unless the second argument is false.
+// parseIdent implements parse_ident, which splits a qualified name into its parts. Trailing characters are an error
+// unless the second argument is false.
 func parseIdent(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	whole := a[0].Text()
 	wrong := func(detail string) (datum.Datum, error) {
 		return datum.Datum{}, pgerror.New(pgerror.InvalidParameterValue, "string is not a valid identifier: \"%s\"", whole).WithDetail("%s", detail)
 	}
 	if len(whole) > pieceBytes {
-		return datum.Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "a name can have %d bytes", pieceBytes)
+		return datum.Datum{}, pgerror.New(pgerror.ProgramLimitExceeded, "identifier cannot be longer than %d bytes", pieceBytes)
 	}
 	var names []datum.Datum
 	rest := skipSpace(whole)
@@ -71,7 +72,7 @@ func parseIdent(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 
 func skipSpace(s string) string { return strings.TrimLeft(s, " \t\n\r\f\v") }
 
-// inName reports whether a byte can be part of a name without quotes.
+// inName reports whether a byte can be part of an unquoted identifier.
 func inName(c byte, first bool) bool {
 	return c == '_' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= 0x80 || !first && (c == '$' || c >= '0' && c <= '9')
 }

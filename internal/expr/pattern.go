@@ -8,26 +8,28 @@ import (
 	"github.com/ssmr/ssmr/internal/regex"
 )
 
-// pattern is a compiled regular expression, jsonpath or template. A call keeps the one that it saw last:
-// patterns are nearly always constant.
+// compiledPattern is a compiled regular expression, jsonpath or format template. Each Call caches the pattern that
+// it used last, because patterns are nearly always constant.
 type pattern struct {
 	source, flags string
 	regex         *regex.Regexp
 	path          *compiledPath
-	template      any // see templateOf
+	template      any // a *dateTemplate or *numberTemplate; see templateOf
 
-	counted atomic.Int64 // of its bytes, by keptPatterns
+	counted atomic.Int64 // bytes already accounted for in cachedPatterns
 }
 
 const (
-	// maxPatternBytes bounds the patterns that all calls of the process keep. Calls live as long as the plans and
-	// programs that are cached, and a pattern may take a million times the bytes of its call.
+	// maxPatternBytes limits the total size of the cached patterns in the process. A Call lives as long as the
+	// cached plan or pushed-down expression that contains it, and its pattern may be a million times larger than
+	// the Call.
 	maxPatternBytes = 32 << 20
-	// patternBytes is about the memory of a pattern, and sourceBytes what each byte of its source adds.
+	// patternBytes is the estimated base size of a pattern, and sourceBytes is the estimated additional size per
+	// byte of its source.
 	patternBytes, sourceBytes = 512, 96
 )
 
-// bytes is about the memory that the pattern takes. Regular expressions grow while they are used.
+// bytes returns the approximate memory use of the pattern. Regular expressions grow as they are used.
 func (p *pattern) bytes() int64 {
 	n := patternBytes + sourceBytes*int64(len(p.source))
 	if p.regex != nil {
@@ -41,7 +43,7 @@ func (p *pattern) bytes() int64 {
 	return n
 }
 
-// kept returns the pattern that the call saw last; nil: it has none.
+// cachedPattern returns the pattern that the call used last, or nil if none is cached.
 func (c *Call) kept() *pattern {
 	p := c.compiled.Load()
 	if p != nil {
@@ -50,19 +52,20 @@ func (c *Call) kept() *pattern {
 	return p
 }
 
-// keep has the call keep a pattern, until others need the room.
+// cachePattern caches p in the call until it is replaced or evicted.
 func (c *Call) keep(p *pattern) {
 	c.compiled.Store(p)
 	keptPatterns.count(c, p)
 }
 
-// keptPatterns is one for the process, as its memory is. No result depends on it.
+// cachedPatterns is global because it limits the memory of the whole process. It does not affect results.
 var keptPatterns patternQueue
 
-// patternQueue knows which calls keep patterns, and takes away the oldest.
+// patternQueue tracks the calls that have cached patterns, and evicts the oldest patterns if maxPatternBytes is
+// exceeded.
 type patternQueue struct {
-	mu      sync.Mutex // guards what follows
-	keepers []keeper   // the oldest first
+	mu      sync.Mutex // guards the fields below
+	keepers []keeper   // oldest first
 	bytes   int64
 }
 
@@ -71,7 +74,8 @@ type keeper struct {
 	bytes int64
 }
 
-// count counts what a call's pattern takes more than is known.
+// count accounts for the growth of a call's pattern since it was last counted, and evicts old patterns if
+// necessary.
 func (q *patternQueue) count(c *Call, p *pattern) {
 	bytes, counted := p.bytes(), p.counted.Load()
 	if bytes <= counted || !p.counted.CompareAndSwap(counted, bytes) {

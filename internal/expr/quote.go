@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// QuoteIdent quotes an identifier where it needs quotes.
+// QuoteIdent returns s as an identifier, quoted if necessary.
 func QuoteIdent(s string) string {
 	safe := s != "" && (s[0] >= 'a' && s[0] <= 'z' || s[0] == '_') && !reserved(s)
 	for i := 0; safe && i < len(s); i++ {
@@ -22,8 +22,9 @@ func QuoteIdent(s string) string {
 	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
 }
 
-// CutIdent reads a name as SQL does: folded to lower case unless it is quoted. rest is what follows
-// it, without white space.
+// CutIdent parses the identifier at the start of text, folding it to lower case unless it is quoted. An unquoted
+// identifier ends at white space or at a character of separator. rest is the remaining text with surrounding white
+// space removed.
 func CutIdent(text, separator string) (name, rest string, ok bool) {
 	quoted, isQuoted := strings.CutPrefix(text, `"`)
 	if !isQuoted {
@@ -65,7 +66,7 @@ func quoteLiteral(env *Env, a datum.Datum) (datum.Datum, error) {
 	return w.text()
 }
 
-// quotedIdent writes what QuoteIdent returns.
+// quotedIdent writes QuoteIdent(s), in pieces if s is long.
 func (w *writer) quotedIdent(s string) {
 	if len(s) <= pieceBytes {
 		w.write(QuoteIdent(s))
@@ -76,7 +77,7 @@ func (w *writer) quotedIdent(s string) {
 	w.byte('"')
 }
 
-// quotedLiteral writes what QuoteLiteral returns.
+// quotedLiteral writes QuoteLiteral(s), in pieces if s is long.
 func (w *writer) quotedLiteral(s string) {
 	if len(s) <= pieceBytes {
 		w.write(QuoteLiteral(s))
@@ -109,8 +110,8 @@ func quoteNullable(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return quoteLiteralAny(env, c, a)
 }
 
-// reserved tells PostgreSQL's keywords that cannot be bare column names, and
-// those that quote_ident quotes beside them.
+// reserved reports whether s is a PostgreSQL keyword that quote_ident quotes. This includes all keywords that
+// cannot be unquoted column names.
 func reserved(s string) bool {
 	_, found := slices.BinarySearch(reservedWords(), s)
 	return found
@@ -121,7 +122,7 @@ var reservedWords = sync.OnceValue(func() []string {
 	return slices.Sorted(strings.FieldsSeq(words))
 })
 
-// cutBytes cuts a text to at most n bytes, at a character's border.
+// cutBytes truncates s to at most n bytes at a character boundary. s must be longer than n.
 func cutBytes(s string, n int) string {
 	for n > 0 && !utf8.RuneStart(s[n]) {
 		n--

@@ -11,20 +11,20 @@ import (
 type RowExpr struct {
 	Fields []Expr
 	Row    *datum.RowType
-	Typ    datum.Type // record; who binds a statement may number the types of rows in its modifier
+	Typ    datum.Type // record; the binder may use the modifier to identify the row type
 	ext    extent
 }
 
-// Field is (Row).name: a field of a row.
+// Field is (Row).name, which selects a field of a row.
 type Field struct {
 	Row   Expr
 	Index int
-	Name  string // for people
+	Name  string // for display only
 	Typ   datum.Type
 	ext   extent
 }
 
-// NewRow makes a row. The types of all fields are decided.
+// NewRow builds a row constructor. The types of all fields must already be known.
 func NewRow(names []string, fields []Expr, t datum.Type) (Expr, error) {
 	d, err := below(fields...)
 	if err != nil {
@@ -37,7 +37,8 @@ func NewRow(names []string, fields []Expr, t datum.Type) (Expr, error) {
 	return &RowExpr{Fields: fields, Row: row, Typ: t, ext: d}, nil
 }
 
-// NewField selects a field of a row. Of a row that is written out it is the field itself.
+// NewField builds a selection of a field of a row. If row is a row constructor, it returns the field's expression
+// directly.
 func NewField(row Expr, index int, name string, t datum.Type) (Expr, error) {
 	if r, ok := row.(*RowExpr); ok && index < len(r.Fields) && r.Fields[index].Type() == t {
 		return r.Fields[index], nil
@@ -55,7 +56,7 @@ func (e *RowExpr) Type() datum.Type { return e.Typ }
 // Type returns the field's type.
 func (e *Field) Type() datum.Type { return e.Typ }
 
-// Eval makes the row.
+// Eval builds the row.
 func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
 	fields, err := env.AppendValues(make([]datum.Datum, 0, len(e.Fields)), e.Fields)
 	if err != nil {
@@ -70,7 +71,7 @@ func (e *RowExpr) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewRecord(e.Row, fields)
 }
 
-// Eval is NULL where the row is.
+// Eval returns the field's value, or NULL if the row is NULL.
 func (e *Field) Eval(env *Env) (datum.Datum, error) {
 	v, err := e.Row.Eval(env)
 	if err != nil || v.IsNull() {
@@ -83,7 +84,8 @@ func (e *Field) Eval(env *Env) (datum.Datum, error) {
 	return fields[e.Index], nil
 }
 
-// allNull reports whether all fields of a row, or none, are NULL: what IS [NOT] NULL asks of rows.
+// allNull implements IS [NOT] NULL for rows. It reports whether all fields are NULL or, if not is true, whether no
+// field is.
 func allNull(row datum.Datum, not bool) bool {
 	_, fields := row.Record()
 	for i := range fields {
@@ -94,7 +96,8 @@ func allNull(row datum.Datum, not bool) bool {
 	return true
 }
 
-// compareRows compares by the first field that differs, NULLs included.
+// compareRows returns a record comparison that is decided by the first field that differs. NULL fields are compared
+// like other values.
 func compareRows(op opcode) fnx {
 	return func(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 		lt, l := a[0].Record()
@@ -118,7 +121,7 @@ func compareRows(op opcode) fnx {
 	}
 }
 
-// rowToJSON is row_to_json; between the fields of a pretty one a line ends.
+// rowToJSON implements row_to_json. In pretty mode it writes a line break between fields.
 func rowToJSON(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	w := writer{env: env}
 	w.jsonRow(a[0], when(len(a) > 1 && a[1].Bool(), "\n "))
@@ -143,7 +146,7 @@ func (w *writer) jsonRow(row datum.Datum, newline string) {
 	w.byte('}')
 }
 
-// recordFunctions are the functions of rows, with PostgreSQL's oids.
+// recordFunctions returns the functions of records, with their PostgreSQL OIDs.
 func recordFunctions() []fun {
 	return []fun{
 		{2981, "record_eq", "record,record", "bool", "", compareRows(opIntEq)},

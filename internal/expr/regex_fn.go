@@ -10,17 +10,18 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// regexCompileWork is what it costs to compile a byte, or an instruction.
+// regexCompileWork is the work charged for compiling a regular expression, per byte of source and per instruction.
 const regexCompileWork = 256
 
-// regexWork has searches spend from an Env.
+// regexMeter charges the work and memory of regular expression searches to an Env.
 type regexWork struct{ *Env }
 
 func (w regexWork) Reserve(bytes int64) error { return w.reserve(bytes) }
 
 func (w regexWork) Index(s, sub string) int { return w.find(s, sub) }
 
-// regexFor compiles a pattern, or takes the one that the call saw last.
+// regexFor returns the compiled regular expression for source and flags, using the call's cached pattern if it
+// matches.
 func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 	if p := c.kept(); p != nil && p.regex != nil && p.source == source && p.flags == flags {
 		return p.regex, nil
@@ -37,7 +38,7 @@ func regexFor(env *Env, c *Call, source, flags string) (*regex.Regexp, error) {
 	return re, nil
 }
 
-// regexMatch is ~, ~*, !~ and !~*.
+// regexMatch implements ~, ~*, !~ and !~*.
 func regexMatch(flags string, not bool) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		re, err := regexFor(env, c, a[1].Text(), flags)
@@ -53,7 +54,7 @@ func regexMatch(flags string, not bool) fnx {
 	}
 }
 
-// noGlobal refuses the flag g where it means nothing.
+// rejectGlobalFlag returns an error if flags contains g. It is for functions that do not support that flag.
 func noGlobal(flags, function string) error {
 	if strings.Contains(flags, "g") {
 		e := pgerror.New(pgerror.InvalidParameterValue, "%s does not support the \"global\" option", function)
@@ -65,7 +66,7 @@ func noGlobal(flags, function string) error {
 	return nil
 }
 
-// flagsArg is the optional argument i, up to 64 kB.
+// flagsArg returns the optional flags argument at index i, truncated to 64 KiB.
 func flagsArg(a []datum.Datum, i int) string {
 	if i < len(a) {
 		return a[i].Text()[:min(len(a[i].Text()), pieceBytes)]
@@ -86,7 +87,8 @@ func regexpLike(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(found), err
 }
 
-// regexpMatch returns the groups of the first match, or the whole of it.
+// regexpMatch implements regexp_match. It returns the capture groups of the first match, or the whole match if the
+// pattern has none.
 func regexpMatch(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
 	if err := noGlobal(flags, "regexp_match()"); err != nil {
@@ -104,7 +106,8 @@ func regexpMatch(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return groups(re, s, m), nil
 }
 
-// groups are those of a match, or the whole of it where the pattern has none.
+// captureGroups returns an array of the capture groups of a match, or of the whole match if the pattern has no
+// groups.
 func groups(re *regex.Regexp, s string, m []int) datum.Datum {
 	if re.Groups > 0 {
 		m = m[2:]
@@ -118,7 +121,7 @@ func groups(re *regex.Regexp, s string, m []int) datum.Datum {
 	return datum.NewArray(datum.Text, list)
 }
 
-// regexpAll is regexp_matches: an array of what each match returns, which are arrays.
+// regexpAll implements regexp_matches. It returns an array that contains one array per match.
 func regexpAll(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
 	re, err := regexFor(env, c, a[1].Text(), strings.ReplaceAll(flags, "g", ""))
@@ -142,7 +145,8 @@ func regexpAll(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, list), err
 }
 
-// regexSubstring is substring(text from pattern): the first group, or the match.
+// regexSubstring implements substring(text from pattern). It returns the first capture group, or the whole match if
+// the pattern has none.
 func regexSubstring(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	re, err := regexFor(env, c, a[1].Text(), "")
 	if err != nil {
@@ -162,7 +166,7 @@ func regexSubstring(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return text(s[m[0]:m[1]])
 }
 
-// similarSubstring is substring(text similar pattern escape character).
+// similarSubstring implements substring(text similar pattern escape character).
 func similarSubstring(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	pattern, err := similarEscape(env, a[1], a[2])
 	if err != nil {
@@ -171,7 +175,8 @@ func similarSubstring(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return regexSubstring(env, c, []datum.Datum{a[0], pattern})
 }
 
-// regexpReplace is the forms with text or integer arguments behind the third.
+// regexpReplace implements all forms of regexp_replace. The fourth argument is either the flags or the start
+// position.
 func regexpReplace(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	start, nth, flags := int64(1), int64(1), ""
 	switch {
@@ -236,7 +241,8 @@ func replaceMatches(env *Env, re *regex.Regexp, s, by string, start, nth int64) 
 	return w.text()
 }
 
-// replacement writes what takes the place of a match: \1 to \9 are groups, \& the match.
+// replacement writes the replacement text for a match. \1 to \9 insert capture groups, and \& inserts the whole
+// match.
 func (w *writer) replacement(s, by string, m []int) {
 	for by != "" && w.err == nil {
 		i := w.env.find(by, `\`)
@@ -264,7 +270,7 @@ func (w *writer) replacement(s, by string, m []int) {
 	}
 }
 
-// matchesFrom returns the matches that begin at or behind character start.
+// matchesFrom returns the matches that begin at or after the character position start, counted from 1.
 func matchesFrom(env *Env, re *regex.Regexp, s string, start int64) ([][]int, error) {
 	return re.All(regexWork{env}, s, env.runeOffset(s, start-1))
 }
@@ -289,8 +295,8 @@ func regexpCount(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(len(list))), err
 }
 
-// nthMatch reads the arguments of regexp_substr and regexp_instr from the start
-// position on: start, n[, endoption], flags, subexpression.
+// nthMatch returns the match that regexp_substr or regexp_instr selects. The optional arguments after the pattern
+// are start, n, endoption (only if withEnd is true), flags and subexpression.
 func nthMatch(env *Env, c *Call, a []datum.Datum, function string, withEnd bool) (m []int, atEnd bool, err error) {
 	args := []int64{1, 1, 0, 0}
 	flags := ""
@@ -359,7 +365,7 @@ func regexpInstr(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(env.runeCount(a[0].Text()[:i]) + 1), nil
 }
 
-// regexpSplit is regexp_split_to_array.
+// regexpSplit implements regexp_split_to_array.
 func regexpSplit(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	flags := flagsArg(a, 2)
 	if err := noGlobal(flags, "regexp_split_to_array()"); err != nil {
@@ -380,7 +386,7 @@ func regexpSplit(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	}
 	last := 0
 	for _, m := range matches {
-		// An empty match at an end splits nothing.
+		// Ignore an empty match at the start or end of the text, or directly after the previous match.
 		if m[0] == m[1] && (m[0] == last || m[0] == len(s)) {
 			continue
 		}
@@ -390,7 +396,7 @@ func regexpSplit(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, append(list, datum.NewText(s[last:]))), nil
 }
 
-// similarEscape turns a pattern of SIMILAR TO into a regular expression.
+// similarEscape converts a SIMILAR TO pattern to a regular expression.
 func similarEscape(env *Env, a, esc datum.Datum) (datum.Datum, error) {
 	e := esc.Text()
 	if len(e) > utf8.UTFMax || utf8.RuneCountInString(e) > 1 {
@@ -401,12 +407,12 @@ func similarEscape(env *Env, a, esc datum.Datum) (datum.Datum, error) {
 	w := writer{env: env}
 	w.write("^(?:")
 	after, separators := false, 0
-	brackets, first := 0, 0 // that are open, and whether what is next is the first in them: 1, behind a ^ 2
+	brackets, first := 0, 0 // bracket depth; first is 1 directly after [ and 2 directly after [^
 	w.escaped(a.Text(), func(piece string) string {
 		var b strings.Builder
 		for _, r := range piece {
 			switch {
-			case after && r == '"' && brackets == 0: // between them is what SUBSTRING returns
+			case after && r == '"' && brackets == 0: // these markers delimit the result of SUBSTRING
 				b.WriteString([]string{"){1,1}?(", "){1,1}(?:", ""}[min(separators, 2)])
 				separators++
 				after = false

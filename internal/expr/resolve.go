@@ -8,13 +8,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// candidate is an overload with its arguments expanded to the number of the call.
+// overloadCandidate is an overload whose variadic argument has been expanded to the number of arguments in a call.
 type candidate struct {
 	fn   *Overload
 	args []datum.Type
 }
 
-// expand fits an overload to n arguments; false if it does not take that many.
+// expandVariadic returns the candidate for calling fn with n arguments. It returns false if fn does not accept n
+// arguments.
 func expand(fn *Overload, n int) (candidate, bool) {
 	if !fn.Variadic {
 		return candidate{fn, fn.Args}, len(fn.Args) == n
@@ -42,10 +43,9 @@ func expand(fn *Overload, n int) (candidate, bool) {
 	return candidate{fn, args}, true
 }
 
-// ResolveFunction finds the overload that PostgreSQL would call for arguments of
-// these types (datum.Unknown for untyped literals and parameters). Errors: 42883
-// where there is none, 42725 where several fit, 0A000 for a function that ssmr
-// does not have.
+// ResolveFunction returns the overload that PostgreSQL would call for arguments of the given types. Pass
+// datum.Unknown for untyped literals and parameters. It fails with 42883 if no overload matches, with 42725 if the
+// call is ambiguous, and with 0A000 if ssmr does not implement the function.
 func ResolveFunction(name string, args []datum.Type) (*Overload, error) {
 	c, err := resolveFunction(name, args)
 	if err != nil {
@@ -91,8 +91,8 @@ func notSupportedCall(fn *Overload) error {
 	return pgerror.NotSupported("function %s", signature(fn.Name, fn.Args))
 }
 
-// ResolveOperator finds the function behind a binary operator, or behind a
-// prefix operator if l is the zero Type.
+// ResolveOperator returns the function that implements a binary operator, or a prefix operator if l is the zero
+// Type.
 func ResolveOperator(op string, l, r datum.Type) (*Overload, error) {
 	c, err := operatorCandidate(op, l, r)
 	if err != nil {
@@ -111,7 +111,7 @@ func operatorCandidate(op string, l, r datum.Type) (candidate, error) {
 	}
 	list := catalog().operators[operatorKey{op, len(args)}]
 	if len(args) == 2 {
-		// If one operand is of unknown type, take it to be of the other's first.
+		// If one operand has an unknown type, first try the type of the other operand.
 		exact := []datum.Type{l, r}
 		if l == datum.Unknown && r != datum.Unknown {
 			exact[0] = base(r)
@@ -171,8 +171,8 @@ next:
 	return candidate{}, false
 }
 
-// choose is PostgreSQL's func_get_detail and func_select_candidate: n is 0 where
-// nothing fits, 1 where c does, more where the choice is not unique.
+// chooseOverload selects an overload like PostgreSQL's func_get_detail and func_select_candidate. n is 0 if no
+// candidate matches, 1 if c is the unique best match, and greater than 1 if the call is ambiguous.
 func choose(list []candidate, args []datum.Type) (c candidate, n int) {
 	if c, ok := exactMatch(list, args); ok {
 		return c, 1
@@ -219,7 +219,7 @@ func choose(list []candidate, args []datum.Type) (c candidate, n int) {
 	return lastGasp(fit, args)
 }
 
-// best keeps the candidates with the highest score.
+// highestScoring returns the candidates with the highest score.
 func best(list []candidate, score func(candidate) int) []candidate {
 	top := -1
 	var kept []candidate
@@ -234,8 +234,8 @@ func best(list []candidate, score func(candidate) int) []candidate {
 	return kept
 }
 
-// chooseByCategory decides by the type categories at the places of unknown
-// arguments; nil where they do not agree.
+// chooseByCategory filters the candidates by the type categories that they accept for arguments of unknown type. It
+// returns nil if the categories conflict.
 func chooseByCategory(list []candidate, args []datum.Type) []candidate {
 	cats := make([]byte, len(args))
 	wantPreferred := make([]bool, len(args))
@@ -284,7 +284,8 @@ next:
 	return kept
 }
 
-// lastGasp takes unknown arguments to be of the type that all known ones have.
+// chooseByKnownType is the last resort of overload resolution. If all known arguments have the same type, it
+// assumes that type for the unknown arguments as well.
 func lastGasp(list []candidate, args []datum.Type) (candidate, int) {
 	var known datum.Type
 	unknowns := false
@@ -317,7 +318,7 @@ func lastGasp(list []candidate, args []datum.Type) (candidate, int) {
 	return candidate{}, len(list)
 }
 
-// coercible reports whether arguments can be passed to a function implicitly.
+// coercible reports whether the argument types can be implicitly coerced to the declared types.
 func coercible(args, declared []datum.Type) bool {
 	generic := false
 	for i, t := range args {
@@ -336,7 +337,7 @@ func coercible(args, declared []datum.Type) bool {
 	return !generic || genericFits(args, declared)
 }
 
-// genericFits is PostgreSQL's check_generic_type_consistency.
+// polymorphicArgsFit corresponds to PostgreSQL's check_generic_type_consistency.
 func genericFits(args, declared []datum.Type) bool {
 	_, _, err := bindGenerics(args, declared)
 	return err == nil

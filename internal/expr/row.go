@@ -5,18 +5,18 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// RowCompare is (a, b, ...) op (x, y, ...) for <, <=, > and >=: the first pair
-// that differs decides.
+// RowCompare is (a, b, ...) op (x, y, ...) for <, <=, > and >=. The first pair of fields that differ determines the
+// result.
 type RowCompare struct {
 	Op          string
 	Left, Right []Expr
-	// Eq and Less compare the pairs.
+	// Eq and Less hold the = and < operators for each pair of fields.
 	Eq, Less []*Overload
 	ext      extent
 	eq, less []*Call
 }
 
-// NewRowCompare compares two rows: = and <> become AND and OR over the columns.
+// NewRowCompare builds a comparison of two rows. It expands = and <> into an AND or an OR of column comparisons.
 func NewRowCompare(op string, l, r []Expr) (Expr, error) {
 	if len(l) != len(r) {
 		return nil, pgerror.New(pgerror.SyntaxError, "unequal number of entries in row expressions")
@@ -59,7 +59,7 @@ func newRowOrder(op string, l, r []Expr) (Expr, error) {
 	return makeRowCompare(op, left, right)
 }
 
-// makeRowCompare finds Eq and Less by the types of the pairs.
+// makeRowCompare builds a RowCompare node and resolves Eq and Less from the field types.
 func makeRowCompare(op string, left, right []Expr) (Expr, error) {
 	e := &RowCompare{Op: op, Left: left, Right: right}
 	for i := range left {

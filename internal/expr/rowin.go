@@ -8,20 +8,20 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// RowIn is (a, b, ...) [NOT] IN ((x, y, ...), ...) with a left side that is not written
-// again; see copyable. Others become OR and AND of comparisons.
+// RowIn is (a, b, ...) [NOT] IN ((x, y, ...), ...), for a left side that is too large to duplicate (see copyable).
+// With a small left side, NewRowIn builds an OR of ANDs of comparisons instead.
 type RowIn struct {
 	Left  []Expr
-	Items []Expr // of the rows, one after the other
+	Items []Expr // fields of all rows in the list, concatenated
 	Not   bool
 
 	ext        extent
-	volatility Volatility    // of all that is in it
-	volatile   []bool        // which expressions of Left are
-	eq         []*comparison // for each of Items
+	volatility Volatility    // highest volatility of the operands and comparisons
+	volatile   []bool        // whether each expression of Left is volatile
+	eq         []*comparison // one comparison for each of Items
 }
 
-// NewRowIn makes left [NOT] IN (rows). It ends with ctx.
+// NewRowIn builds left [NOT] IN (rows). It fails if ctx is done.
 func NewRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, error) {
 	if len(left) == 0 {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot compare rows of zero length")
@@ -50,7 +50,7 @@ func NewRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, 
 	return makeRowIn(ctx, left, items, not)
 }
 
-// expandRowIn writes the comparisons out, as PostgreSQL does.
+// expandRowIn expands a row-wise IN into comparisons, as PostgreSQL does.
 func expandRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Expr, error) {
 	terms := make([]Expr, len(rows))
 	for i, row := range rows {
@@ -73,7 +73,7 @@ func expandRowIn(ctx context.Context, left []Expr, rows [][]Expr, not bool) (Exp
 	return x, err
 }
 
-// makeRowIn finds the comparisons by the types of the operands.
+// makeRowIn builds a RowIn node and resolves its comparisons from the operand types.
 func makeRowIn(stop Interrupter, left, items []Expr, not bool) (Expr, error) {
 	e := &RowIn{Left: left, Items: items, Not: not, eq: make([]*comparison, len(items)), volatile: make([]bool, len(left))}
 	type pair struct {
@@ -137,7 +137,7 @@ func (e *RowIn) Eval(env *Env) (datum.Datum, error) {
 	return datum.NewBool(e.Not), nil
 }
 
-// row compares with the row that begins at first: columns up to one that differs.
+// row compares left with the row that starts at Items[first]. It stops at the first column that differs.
 func (e *RowIn) row(env *Env, left []operand, first int) (equal, null bool, err error) {
 	for i := range left {
 		item := operand{expr: e.Items[first+i]}

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// rowFunctions is what PostgreSQL's system columns are computed by, and the comparisons of tid.
+// rowFunctions returns the internal functions that compute PostgreSQL's system columns, and the tid comparisons.
 func rowFunctions() []fun {
 	return []fun{
 		{90200, "row_key", "...any", "tid", "n", fnx(rowKey)},
@@ -21,15 +21,15 @@ func rowFunctions() []fun {
 	}
 }
 
-// rowKey is ctid: the primary key of a row, whose columns are the arguments.
+// rowKey computes ctid, which in ssmr is the encoded primary key. The arguments are the key columns.
 func rowKey(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	var key []byte
 	for i := range a {
-		if a[i].IsNull() { // of an outer join
+		if a[i].IsNull() { // a NULL-extended row of an outer join
 			return datum.Null, nil
 		}
 		if datum.TupleBytes(a[i:i+1]) > pieceBytes {
-			return datum.Null, tooLarge() // no key is so long
+			return datum.Null, tooLarge() // longer than any valid key
 		}
 		err := env.Spend(2 * weight(&a[i]))
 		if err == nil {
@@ -42,9 +42,10 @@ func rowKey(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewBytes(key), nil
 }
 
-// rowValue is the key of one column that a tid stands for, of the type of the other argument; NULL where it has none.
+// rowValue decodes a tid as a single-column key that has the type of the second argument. It returns NULL if the
+// tid is not such a key.
 func rowValue(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
-	if a[0].IsNull() || len(a[0].ByteString()) > pieceBytes { // no key is so long
+	if a[0].IsNull() || len(a[0].ByteString()) > pieceBytes { // longer than any valid key
 		return datum.Null, nil
 	}
 	v, rest, err := datum.DecodeKeyPart([]byte(a[0].ByteString()), c.Typ)
@@ -72,12 +73,14 @@ func rowValues(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(elem, list), err
 }
 
-// rowVersion is xmin: a number that is another one after each write of the row. 0 to 2 mean something else in PostgreSQL.
+// rowVersion computes xmin, a number that changes with each write of the row. It avoids 0 to 2, which have special
+// meanings in PostgreSQL.
 func rowVersion(revision datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(max(int64(uint32(revision.Int())), 3)), nil
 }
 
-// RowKey returns the only column of the key that a ctid is of; nil where there are several, or x is no ctid.
+// RowKey returns the key column if x is the ctid of a table with a single-column primary key. Otherwise it returns
+// nil.
 func RowKey(x Expr) Expr {
 	if c, ok := x.(*Call); ok && c.Fn.Name == "row_key" && len(c.Args) == 1 {
 		return c.Args[0]
@@ -85,7 +88,8 @@ func RowKey(x Expr) Expr {
 	return nil
 }
 
-// RowValue is the value that a column of a key has in the row that a tid means, or an array of these where it is one.
+// RowValue builds an expression that decodes a tid into the value of a single-column primary key of type column. If
+// tid is an array, the result is an array of key values.
 func RowValue(tid Expr, column datum.Type) (Expr, error) {
 	if k := RowKey(tid); k != nil && k.Type().Is(column) {
 		return k, nil
@@ -97,7 +101,8 @@ func RowValue(tid Expr, column datum.Type) (Expr, error) {
 	return NewFunction("row_value", tid, like)
 }
 
-// byKey brings a comparison of a ctid to one of the key itself, by which rows are found.
+// ctidToKeyComparison rewrites the operands of ctid = value into a comparison on the primary key, so that the row
+// can be looked up by key. It returns other operands unchanged.
 func byKey(op string, l, r Expr) (Expr, Expr) {
 	if op != "=" || l == nil {
 		return l, r
@@ -112,7 +117,7 @@ func byKey(op string, l, r Expr) (Expr, Expr) {
 	if r.Type() == datum.Unknown {
 		tid, err := Coerce(r, datum.TID, Implicit)
 		if err != nil {
-			return l, r // the operator will say why
+			return l, r // operator resolution will report the error
 		}
 		r = tid
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// withSession guards a function that only a session can answer.
+// withSession adapts a function that requires Env.Session. The result fails if there is no session.
 func withSession(f func(env *Env, s *Session, a []datum.Datum) (datum.Datum, error)) fnx {
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 		if env.Session == nil {
@@ -79,7 +79,7 @@ func localTimestamp(env *Env, s *Session, a []datum.Datum) (datum.Datum, error) 
 	return rounded(datum.NewTimestamp(toLocal(env, s.TransactionTime)), datum.Timestamp, a)
 }
 
-// rounded rounds to the precision that CURRENT_TIMESTAMP(p) asks for.
+// roundToPrecision rounds v to the optional precision argument, as in CURRENT_TIMESTAMP(p).
 func rounded(v datum.Datum, t datum.Type, a []datum.Datum) (datum.Datum, error) {
 	if len(a) == 0 {
 		return v, nil
@@ -157,7 +157,7 @@ func sequence(function string) fnx {
 	})
 }
 
-// relationName is the name of a relation that is given as a text or as a regclass.
+// relationName returns the name of a relation that is given as text or as a regclass.
 func relationName(env *Env, a datum.Datum) string {
 	if a.Kind() == datum.KindInt {
 		return textOf(env, a, datum.RegClass)
@@ -206,7 +206,7 @@ func notInRecovery(*Env, *Session, []datum.Datum) (datum.Datum, error) {
 	return datum.NewBool(false), nil
 }
 
-// notify is pg_notify. NULL is an empty text.
+// notify implements pg_notify. It treats NULL arguments as empty strings.
 func notify(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	if s.Notify == nil {
 		return datum.Datum{}, pgerror.NotSupported("function pg_notify here")
@@ -220,7 +220,7 @@ func notify(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewText(""), s.Notify(texts[0], texts[1])
 }
 
-// listening is an array of the rows of pg_listening_channels.
+// listeningChannels returns the rows of pg_listening_channels as an array.
 func listening(_ *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	var list []datum.Datum
 	if s.Channels != nil {
@@ -231,7 +231,7 @@ func listening(_ *Env, s *Session, _ []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, list), nil
 }
 
-// checkTable is an array of the rows of ssmr.check_table.
+// checkTable returns the rows of ssmr.check_table as an array.
 func checkTable(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	if s.CheckTable == nil {
 		return datum.Datum{}, pgerror.NotSupported("ssmr.check_table here")
@@ -244,8 +244,8 @@ func checkTable(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	return datum.NewArray(datum.Text, list), err
 }
 
-// signal is pg_cancel_backend, or with end pg_terminate_backend, which may be told for how many milliseconds it is to
-// wait for the end.
+// signal implements pg_cancel_backend, or pg_terminate_backend if end is true. The optional second argument of the
+// latter is the time in milliseconds to wait for the session to end.
 func signal(end bool) fnx {
 	return withSession(func(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 		if s.Signal == nil {
@@ -263,10 +263,11 @@ func signal(end bool) fnx {
 	})
 }
 
-// noQueue is pg_notification_queue_usage: nothing waits for all sessions together.
+// notificationQueueUsage implements pg_notification_queue_usage. It always returns 0, because ssmr has no queue
+// that all sessions share.
 func noQueue(*Env, *Session, []datum.Datum) (datum.Datum, error) { return datum.NewFloat(0), nil }
 
-// advisoryLock is pg_advisory_lock and its kin.
+// advisoryLock implements pg_advisory_lock and the other advisory lock functions.
 func advisoryLock(function string) fnx {
 	return withSession(func(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 		if s.AdvisoryLock == nil {
@@ -278,8 +279,7 @@ func advisoryLock(function string) fnx {
 
 func encodingName(*Env, *Call, []datum.Datum) (datum.Datum, error) { return text("UTF8") }
 
-// oncePerStatement tells the volatile session functions whose value may be taken
-// once for a statement.
+// oncePerStatement reports whether a volatile session function may be evaluated just once per statement.
 func oncePerStatement(id uint32) bool {
 	switch id {
 	case 2649, 274, 1575, 90011, 2559: // clock_timestamp, timeofday, currval, lastval
@@ -288,7 +288,7 @@ func oncePerStatement(id uint32) bool {
 	return false
 }
 
-// ageToday is age(t): the distance from midnight today.
+// ageToday implements age(t), the interval from t to midnight at the start of today.
 func ageToday(env *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	today := microsDate(toLocal(env, s.TransactionTime)) * microDay
 	if a[0].Kind() == datum.KindTimestampTZ {
@@ -297,7 +297,7 @@ func ageToday(env *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	return ageOf(today, a[0].Int())
 }
 
-// cursorKey is a column of the primary key of the row that a cursor stands on.
+// cursorKey returns one primary key column of the row on which a cursor is positioned.
 func cursorKey(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	if s.CursorKey == nil {
 		return datum.Datum{}, pgerror.NotSupported("WHERE CURRENT OF here")
@@ -305,8 +305,8 @@ func cursorKey(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	return s.CursorKey(a[0].Text(), a[1].Text(), uint32(a[2].Int()), int(a[3].Int()))
 }
 
-// completeCall turns a call that leaves an argument to the session into the full
-// one: age(t) is age(current_date, t).
+// completeCall rewrites a call that implicitly depends on the session into its explicit form: age(t) becomes
+// age(current_date, t).
 func completeCall(fn *Overload, args []Expr) (*Overload, []Expr, error) {
 	full, t := uint32(0), datum.Timestamp
 	switch fn.ID {
@@ -327,7 +327,7 @@ func completeCall(fn *Overload, args []Expr) (*Overload, []Expr, error) {
 	return catalog().byID[full], []Expr{today, args[0]}, nil
 }
 
-// privileges is has_table_privilege, pg_has_role and their like.
+// privileges implements has_table_privilege, pg_has_role and the other privilege inquiry functions.
 func privileges(function string) fnx {
 	return withSession(func(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 		if s.Privilege == nil {
@@ -337,7 +337,8 @@ func privileges(function string) fnx {
 	})
 }
 
-// aclPart is a column of aclexplode, of which an element of the argument makes as many rows as it has letters.
+// aclPart implements one column of aclexplode. Each aclitem produces one row per privilege letter, so aclPart
+// reserves memory in proportion to the length of the items.
 func aclPart(function string) fnx {
 	tell := catalogFunction(function)
 	return func(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
@@ -360,7 +361,7 @@ func aclPart(function string) fnx {
 	}
 }
 
-// catalogFunction is a function that tells of the catalog.
+// catalogFunction implements a catalog information function by calling Session.Catalog.
 func catalogFunction(function string) fnx {
 	return withSession(func(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 		if s.Catalog == nil {

@@ -8,33 +8,33 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Signature says how a function, an operator or an aggregate is called.
+// Signature describes how a function, operator or aggregate is called.
 type Signature struct {
-	// ID is the oid of the function, or of the one behind the operator.
+	// ID is the OID of the function. For an operator, it is the OID of the implementing function.
 	ID   uint32
 	Name string
 	Kind SignatureKind
-	// Args are the declared types; polymorphic ones (anyelement, ...) among them.
+	// Args holds the declared argument types, which may be polymorphic (anyelement, ...).
 	Args []datum.Type
-	// Variadic says that the last of Args stands for any number of its elements.
+	// Variadic is true if the last of Args accepts any number of arguments of its element type.
 	Variadic   bool
 	Result     datum.Type
 	Volatility Volatility
-	// Strict says that the result is NULL where an argument is.
+	// Strict is true if the result is NULL whenever an argument is NULL.
 	Strict bool
 }
 
-// SignatureKind is what a Signature is of.
+// SignatureKind distinguishes functions, operators and aggregates.
 type SignatureKind uint8
 
-// The kinds of signatures. An operator has one operand, behind it, or two.
+// The kinds of signatures. An operator is either a prefix operator or a binary operator.
 const (
 	FunctionSignature SignatureKind = iota
 	OperatorSignature
 	AggregateSignature
 )
 
-// Signatures lists everything that can be called, always in the same order.
+// Signatures returns all supported functions, operators and aggregates in a deterministic order.
 func Signatures() []Signature {
 	var list []Signature
 	for _, overloads := range catalog().byName {
@@ -62,7 +62,7 @@ func Signatures() []Signature {
 	return list
 }
 
-// With returns the signature for polymorphic types that stand for elem, or for arrays of it.
+// With returns the signature with its polymorphic types replaced by elem or by the array type of elem.
 func (s Signature) With(elem datum.Type) Signature {
 	s.Args = slices.Clone(s.Args)
 	for i, t := range s.Args {

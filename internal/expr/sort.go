@@ -6,12 +6,11 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// sortedAtOnce is how many values are sorted, or merged, between two looks at Env.Interrupt.
+// sortBatchSize is the number of values that are sorted or merged between two polls of Env.Interrupt.
 const sortedAtOnce = 4096
 
-// Sort sorts a list and returns it, maybe in another place. It ends with Env.Interrupt's
-// error; the list has lost its order then, and nothing else. It takes nothing from the bound
-// of LimitWork.
+// Sort sorts list and returns the result, which may be a different slice. If Env.Interrupt fails, Sort returns its
+// error and leaves the elements of list in an unspecified order. Sorting does not count against LimitWork.
 func Sort[T any](env *Env, list []T, compare func(a, b T) int) ([]T, error) {
 	for run := range slices.Chunk(list, sortedAtOnce) {
 		slices.SortFunc(run, compare)

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// MaxValueBytes bounds the text or bytea that one function makes.
+// MaxValueBytes is the maximum size of a text or bytea value that a function may produce.
 const MaxValueBytes = 64 << 20
 
 func tooLarge() error {
@@ -31,7 +31,7 @@ func textCat(env *Env, a, b datum.Datum) (datum.Datum, error) {
 	return datum.NewText(s), err
 }
 
-// anyCat is || between a text and a value of any type.
+// anyCat implements || between a text and a value of any type.
 func anyCat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	x, err := castText(env, c, a, 0)
 	if err != nil {
@@ -44,7 +44,7 @@ func anyCat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	return textCat(env, datum.NewText(x), datum.NewText(y))
 }
 
-// castText is the text that a cast to text gives.
+// castText returns argument i of a call, cast to text.
 func castText(env *Env, c *Call, a []datum.Datum, i int) (string, error) {
 	if v := a[i]; v.Kind() == datum.KindBool {
 		return strconv.FormatBool(v.Bool()), nil
@@ -58,7 +58,7 @@ func castText(env *Env, c *Call, a []datum.Datum, i int) (string, error) {
 	return env.textOf(a[i], argType(c, i))
 }
 
-// argType is the type of a call's argument.
+// argType returns the type of argument i of a call.
 func argType(c *Call, i int) datum.Type {
 	if i < len(c.Args) {
 		return c.Args[i].Type()
@@ -72,13 +72,14 @@ func textLen(env *Env, a datum.Datum) (datum.Datum, error) {
 
 func octetLen(a datum.Datum) (datum.Datum, error) { return datum.NewInt(int64(len(a.Text()))), nil }
 
-// bpcharOctets counts the padding too.
+// bpcharOctets implements octet_length(bpchar), which includes the padding.
 func bpcharOctets(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	s, err := env.textOf(a[0], argType(c, 0))
 	return datum.NewInt(int64(len(s))), err
 }
 
-// columnSize is pg_column_size: the bytes that a value takes in a row of ssmr, before the store compresses it.
+// columnSize implements pg_column_size. It returns the size of the value in ssmr's row encoding, before the store
+// compresses it.
 func columnSize(env *Env, _ *Call, a []datum.Datum) (datum.Datum, error) {
 	if err := env.Copies(1, datum.TupleBytes(a)); err != nil {
 		return datum.Datum{}, err
@@ -97,7 +98,7 @@ func byteBitLen(a datum.Datum) (datum.Datum, error) {
 	return datum.NewInt(int64(len(a.ByteString()) * 8)), nil
 }
 
-// asciiOnly maps ASCII letters alone, as PostgreSQL does under collation C.
+// asciiOnly applies a case mapping to ASCII letters only, as PostgreSQL does under the C collation.
 func asciiOnly(s string, f func(byte) byte) string {
 	for i := 0; i < len(s); i++ {
 		if f(s[i]) != s[i] {
@@ -125,8 +126,8 @@ func lowerByte(c byte) byte {
 	return c
 }
 
-// Letters beyond ASCII are mapped by Unicode, one character by one, as with the
-// collations that PostgreSQL uses for UTF-8 data bases.
+// mapCase changes the case of s. It maps each non-ASCII letter to a single character by Unicode rules, as the
+// collations that PostgreSQL uses for UTF-8 databases do.
 
 func mapCase(s string, ascii func(byte) byte, f func(rune) rune) string {
 	for i := 0; i < len(s); i++ {
@@ -137,7 +138,7 @@ func mapCase(s string, ascii func(byte) byte, f func(rune) rune) string {
 	return asciiOnly(s, ascii)
 }
 
-// caseWork is what it costs to map a byte of a text.
+// caseWork is the work charged for mapping one byte of a text.
 const caseWork = 8
 
 func upper(env *Env, a datum.Datum) (datum.Datum, error) {
@@ -162,7 +163,7 @@ func initcap(env *Env, a datum.Datum) (datum.Datum, error) {
 	})
 }
 
-// runeCount is the number of characters of a text.
+// runeCount returns the number of characters in s.
 func (e *Env) runeCount(s string) int64 {
 	if len(s) <= pieceBytes {
 		return int64(utf8.RuneCountInString(s))
@@ -174,7 +175,7 @@ func (e *Env) runeCount(s string) int64 {
 	return int64(n)
 }
 
-// runeOffset is that of character n, which may lie far behind.
+// runeOffset is like the function runeOffset, but charges the work and can be interrupted if n is large.
 func (e *Env) runeOffset(s string, n int64) int {
 	at := 0
 	for n > pieceBytes && len(s)-at > pieceBytes {
@@ -188,7 +189,7 @@ func (e *Env) runeOffset(s string, n int64) int {
 	return at + runeOffset(s[at:], n)
 }
 
-// runeOffset is the byte offset of character n from 0; the length if s is shorter.
+// runeOffset returns the byte offset of character n, counted from 0, or len(s) if s has fewer characters.
 func runeOffset(s string, n int64) int {
 	if n <= 0 {
 		return 0
@@ -202,8 +203,8 @@ func runeOffset(s string, n int64) int {
 	return len(s)
 }
 
-// window turns SQL's start (from 1) and length into a range; false where the
-// length is negative.
+// substringRange converts SQL's one-based start and optional length to a zero-based range [from, to). ok is false
+// if the length is negative.
 func window(start int64, length *int64) (from, to int64, ok bool) {
 	from, to = max(start, 1)-1, 1<<40
 	if length != nil {
@@ -233,7 +234,7 @@ func substrFrom(env *Env, a, start datum.Datum) (datum.Datum, error) {
 	return text(env.runes(a.Text(), from, to))
 }
 
-// runes cuts characters from..to out of a text.
+// runes returns the characters of s in the range [from, to).
 func (e *Env) runes(s string, from, to int64) string {
 	s = s[e.runeOffset(s, from):]
 	if to-from >= int64(len(s)) {
@@ -303,10 +304,10 @@ func trimBoth1(env *Env, a datum.Datum) (datum.Datum, error) {
 	return text(env.trim(a.Text(), " ", true, true))
 }
 
-// trimWork is what it costs to look for a character in a set.
+// trimWork is the work charged for looking up one character in the set of characters to trim.
 const trimWork = 16
 
-// trim cuts characters of a set off the ends of a text.
+// trim removes the characters in set from the left end, the right end or both ends of s.
 func (e *Env) trim(s, set string, left, right bool) string {
 	var ascii [utf8.RuneSelf]bool
 	var others map[rune]bool
@@ -380,14 +381,14 @@ func rpad1(env *Env, a, n datum.Datum) (datum.Datum, error) {
 	return env.pad(a.Text(), n.Int(), " ", false)
 }
 
-// pad cuts a text to n characters, or fills it up to n.
+// pad truncates or pads s to n characters.
 func (e *Env) pad(s string, n int64, fill string, left bool) (datum.Datum, error) {
 	n = max(n, 0)
 	have := e.runeCount(s)
 	if have >= n || fill == "" {
 		return text(s[:e.runeOffset(s, n)])
 	}
-	unit := max(e.runeCount(fill), 1) // it is 0 where evaluation has to end
+	unit := max(e.runeCount(fill), 1) // runeCount may return 0 if evaluation was stopped
 	times, rest := (n-have)/unit, fill[:e.runeOffset(fill, (n-have)%unit)]
 	if times > int64(MaxValueBytes/len(fill)) {
 		return datum.Datum{}, tooLarge()
@@ -405,7 +406,7 @@ func (e *Env) pad(s string, n int64, fill string, left bool) (datum.Datum, error
 	return w.text()
 }
 
-// replace counts first, so that memory is taken once.
+// replace implements replace(text, from, to). It counts the matches first, so that it allocates only once.
 func replace(env *Env, a, from, to datum.Datum) (datum.Datum, error) {
 	s, f, t := a.Text(), from.Text(), to.Text()
 	if f == "" {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// unistr replaces \XXXX, \+XXXXXX, \uXXXX and \UXXXXXXXX by the characters.
+// unistr replaces the escapes \XXXX, \+XXXXXX, \uXXXX and \UXXXXXXXX with the characters that they denote.
 func unistr(env *Env, a datum.Datum) (datum.Datum, error) {
 	s := a.Text()
 	w := writer{env: env}

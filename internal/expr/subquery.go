@@ -8,20 +8,20 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Subquery is the value of a query within an expression. Env.Subquery evaluates it, where
-// and when the expression needs it. Only the coordinator can: it has an encoding, so that
-// equal ones can be found, but none that Decode accepts.
+// Subquery is a subquery within an expression. It is evaluated on demand by Env.Subquery, which only the
+// coordinator provides. It has an encoding so that equal subqueries can be detected, but Decode rejects that
+// encoding.
 type Subquery struct {
-	// Number says which query of the statement it is.
+	// Number identifies the subquery within its statement.
 	Number int
-	// Args are what the query knows of the row that the expression is over.
+	// Args holds the values from the current row that the subquery refers to.
 	Args []Expr
 	Typ  datum.Type
 
 	ext extent
 }
 
-// NewSubquery makes the value of a query.
+// NewSubquery builds a reference to the subquery with the given number.
 func NewSubquery(number int, t datum.Type, args ...Expr) (*Subquery, error) {
 	d, err := below(args...)
 	return &Subquery{Number: number, Args: args, Typ: t, ext: d}, err
@@ -33,7 +33,7 @@ func (e *Subquery) Type() datum.Type { return e.Typ }
 // Eval evaluates the arguments, and then the query.
 func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 	if env.Subquery == nil {
-		return datum.Datum{}, pgerror.NotSupported("a subquery in this place")
+		return datum.Datum{}, pgerror.NotSupported("a subquery in this context")
 	}
 	base := len(env.stack)
 	defer env.pop(base, env.waiting)

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Subscript is Array[i][j]...: an element.
+// Subscript is Array[i][j]..., which selects one element.
 type Subscript struct {
 	Array   Expr
 	Indexes []Expr     // one for each dimension
@@ -15,14 +15,14 @@ type Subscript struct {
 	ext     extent
 }
 
-// Slice is Array[lower:upper]...: a part of an array, whose bounds begin at 1.
+// Slice is Array[lower:upper]..., which selects a part of an array. The lower bounds of the result are 1.
 type Slice struct {
 	Array  Expr
-	Bounds []Expr // the lower and the upper one for each dimension; nil: the array's
+	Bounds []Expr // lower and upper bound for each dimension; nil if omitted
 	ext    extent
 }
 
-// NewSubscript makes array[i][j]..., or json #> '{i,j}' for a jsonb.
+// NewSubscript builds array[i][j].... For a jsonb operand it builds the equivalent json #> '{i,j}'.
 func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 	t, ok := array.Type().Elem()
 	if !ok {
@@ -63,7 +63,7 @@ func NewSubscript(array Expr, indexes ...Expr) (Expr, error) {
 	return makeSubscript(array, indexes, t)
 }
 
-// letterOf is a byte of a name, from 0.
+// letterOf builds name[index], which selects one character of a name, counted from 0, as a "char".
 func letterOf(name, index Expr) (Expr, error) {
 	after, err := NewOperator("+", index, NewConst(datum.NewInt(1), datum.Int4))
 	if err != nil {
@@ -79,7 +79,7 @@ func letterOf(name, index Expr) (Expr, error) {
 	return Coerce(letter, datum.QuotedChar, Explicit)
 }
 
-// NewSlice makes array[lower:upper]...; bounds are as in Slice.
+// NewSlice builds array[lower:upper].... bounds has the same layout as Slice.Bounds.
 func NewSlice(array Expr, bounds ...Expr) (Expr, error) {
 	if !array.Type().IsArray() {
 		if array.Type() == datum.JSONB {
@@ -150,7 +150,8 @@ func (e *Subscript) Type() datum.Type { return e.Typ }
 // Type returns the array's type.
 func (e *Slice) Type() datum.Type { return e.Array.Type() }
 
-// Eval is NULL outside the array's bounds, and where its dimensions are more or fewer.
+// Eval returns NULL if an index is out of bounds, or if the number of indexes differs from the number of
+// dimensions.
 func (e *Subscript) Eval(env *Env) (datum.Datum, error) {
 	a, err := e.Array.Eval(env)
 	if err != nil || a.IsNull() {
@@ -179,7 +180,7 @@ func (e *Subscript) Eval(env *Env) (datum.Datum, error) {
 	return v.Elems[at], nil
 }
 
-// Eval is an empty array where nothing is within the bounds.
+// Eval returns an empty array if no element is within the bounds.
 func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 	a, err := e.Array.Eval(env)
 	if err != nil || a.IsNull() {
@@ -205,8 +206,8 @@ func (e *Slice) Eval(env *Env) (datum.Datum, error) {
 	return v, err
 }
 
-// slice cuts the part between bounds, a lower and an upper one for each of the first
-// dimensions, out of an array; NULL is the array's own.
+// slice returns the part of an array within bounds, which holds a lower and an upper bound for each leading
+// dimension. A NULL bound defaults to the array's own bound.
 func slice(env *Env, a datum.Datum, elem datum.Type, bounds []datum.Datum) (datum.Datum, error) {
 	v := a.Array()
 	empty := datum.NewArray(elem, nil)

@@ -1,6 +1,6 @@
 package expr
 
-// aggregateTable holds the aggregates, with the oids that they have in PostgreSQL.
+// aggregateTable lists the aggregate functions with their PostgreSQL OIDs.
 var aggregateTable = [...]aggregateRow{
 	{2803, "count", "*", "int8", "int8", startCount},
 	{2147, "count", "any", "int8", "int8", startCount},

@@ -1,7 +1,6 @@
 package expr
 
-// arrayFunctions is the functions of arrays, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// arrayFunctions returns the array functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
 func arrayFunctions() []fun {
 	return []fun{
 		{90090, "array_assigned", "anyarray,anyelement,_int4", "anyarray", "n", fnx(arrayAssigned)},

@@ -1,7 +1,8 @@
 package expr
 
-// castTable is PostgreSQL's pg_cast: from, to, context (implicit, assignment,
-// explicit) and method (function, binary coercible, input and output functions).
+// castTable corresponds to PostgreSQL's pg_cast. Each line has the source type, the target type and two letters.
+// The first letter is the context: i (implicit), a (assignment) or e (explicit). The second is the method: f
+// (function), b (binary coercible) or i (input/output conversion).
 const castTable = `
 bit int4 ef
 bit int8 ef

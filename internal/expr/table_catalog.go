@@ -1,7 +1,7 @@
 package expr
 
-// catalogFunctions is the functions that tell of the catalog, and those behind the operators of its
-// types, with the oids, types and properties that PostgreSQL 15 gives them (pg_proc).
+// catalogFunctions returns the catalog information functions and the operator functions of the catalog's types,
+// with their OIDs, types and properties from PostgreSQL 15's pg_proc.
 func catalogFunctions() []fun {
 	return []fun{
 		{90330, "_pg_char_max_length", "oid,int4", "int4", "sh", catalogFunction("_pg_char_max_length")},

@@ -1,7 +1,7 @@
 package expr
 
-// dateFunctions is the functions of dates and times, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// dateFunctions returns the date and time functions, with their OIDs, types and properties from PostgreSQL 15's
+// pg_proc.
 func dateFunctions() []fun {
 	return []fun{
 		{1199, "age", "timestamptz,timestamptz", "interval", "s", fnx(ageTZ)},

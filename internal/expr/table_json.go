@@ -1,7 +1,6 @@
 package expr
 
-// jsonFunctions is the functions of JSON, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// jsonFunctions returns the JSON functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
 func jsonFunctions() []fun {
 	return []fun{
 		{3153, "array_to_json", "anyarray", "json", "s", fnx(arrayToJSON)},

@@ -2,8 +2,8 @@ package expr
 
 import "math"
 
-// numberFunctions is the functions of numbers, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// numberFunctions returns the mathematical functions, with their OIDs, types and properties from PostgreSQL 15's
+// pg_proc.
 func numberFunctions() []fun {
 	return []fun{
 		{1394, "abs", "float4", "float4", "", plain(math.Abs)},

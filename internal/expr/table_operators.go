@@ -7,8 +7,8 @@ func functionTables() [][]fun {
 		bloomFunctions()}
 }
 
-// operatorTable is PostgreSQL's pg_operator: operator, types of the operands (-:
-// a prefix operator), oid of the function.
+// operatorTable corresponds to PostgreSQL's pg_operator. Each line has the operator, the left operand type (- for a
+// prefix operator), the right operand type and the OID of the implementing function.
 const operatorTable = `
 !~* bpchar text 1657
 !~* name text 1241

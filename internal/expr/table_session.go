@@ -1,7 +1,7 @@
 package expr
 
-// sessionFunctions is the functions of the session, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// sessionFunctions returns the functions that depend on the session, with their OIDs, types and properties from
+// PostgreSQL 15's pg_proc.
 func sessionFunctions() []fun {
 	return append(advisoryFunctions(), []fun{
 		{90010, "current_catalog", "", "name", "sh", sessionName(databaseOf)},
@@ -55,8 +55,8 @@ func advisoryFunctions() []fun {
 	for _, f := range []struct {
 		name       string
 		result     string
-		one, two   uint32 // with one number as the key, and with two
-		oneS, twoS uint32 // of the function for shared locks
+		one, two   uint32 // OIDs of the overloads with one and with two key arguments
+		oneS, twoS uint32 // the same for the _shared variant
 	}{
 		{"pg_advisory_lock", "void", 2880, 2886, 2881, 2887},
 		{"pg_try_advisory_lock", "bool", 2882, 2888, 2883, 2889},

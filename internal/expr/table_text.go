@@ -1,7 +1,7 @@
 package expr
 
-// textFunctions is the functions of texts and byteas, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// textFunctions returns the text and bytea functions, with their OIDs, types and properties from PostgreSQL 15's
+// pg_proc.
 func textFunctions() []fun {
 	return []fun{
 		{2004, "anytextcat", "anynonarray,text", "text", "s", fnx(anyCat)},

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// textFormat is format(): %s, %I, %L and %%, with n$, - and a width.
+// textFormat implements format(). It supports %s, %I, %L and %%, with an optional position (n$), - flag and width.
 func textFormat(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[0].IsNull() {
 		return datum.Datum{}, nil
@@ -36,7 +36,7 @@ type formatter struct {
 	call *Call
 	args []datum.Datum
 	src  string
-	next int // the argument used last
+	next int // index of the most recently used argument
 }
 
 func formatEnd() error {
@@ -44,7 +44,7 @@ func formatEnd() error {
 		WithHint("For a single \"%%\" use \"%%%%\".")
 }
 
-// number reads digits; ok is false where there are none.
+// number reads a decimal number. ok is false if there are no digits.
 func (f *formatter) number() (n int, ok bool, err error) {
 	for len(f.src) > 0 && f.src[0] >= '0' && f.src[0] <= '9' {
 		n, ok, f.src = n*10+int(f.src[0]-'0'), true, f.src[1:]
@@ -55,18 +55,18 @@ func (f *formatter) number() (n int, ok bool, err error) {
 	return n, ok, nil
 }
 
-// directive is a format specifier: %[position$][-][width]verb.
+// formatSpecifier is a parsed specifier of format(): %[position$][-][width]verb.
 type directive struct {
 	verb     byte
 	left     bool
-	position int // of the argument; 0 is the next one
+	position int // position of the argument; 0 means the next one
 	width    int
-	// indirect says that the width is an argument, and widthAt which one.
+	// indirect is true if the width comes from an argument. widthAt is the position of that argument.
 	indirect bool
 	widthAt  int
 }
 
-// specifier reads what follows a %.
+// specifier parses the specifier after a %.
 func (f *formatter) specifier() (c directive, err error) {
 	n, ok, err := f.number()
 	switch {
@@ -111,7 +111,7 @@ func (f *formatter) specifier() (c directive, err error) {
 	return c, nil
 }
 
-// argumentNumber passes over the $ behind the number of an argument.
+// argumentNumber consumes the $ after the argument position n, and validates n.
 func (f *formatter) argumentNumber(n int) (int, error) {
 	f.src = f.src[1:]
 	if n == 0 {
@@ -120,7 +120,7 @@ func (f *formatter) argumentNumber(n int) (int, error) {
 	return n, nil
 }
 
-// convert reads and writes what follows a %.
+// convert parses the specifier after a % and writes its output.
 func (f *formatter) convert() error {
 	if strings.HasPrefix(f.src, "%") {
 		f.byte('%')
@@ -146,7 +146,7 @@ func (f *formatter) convert() error {
 	return f.argumentAs(c.verb, i, c.width, c.left)
 }
 
-// indirectWidth is a width that is an argument; NULL is none.
+// indirectWidth returns the width given by the argument at position. NULL means no minimum width.
 func (f *formatter) indirectWidth(position int) (int, error) {
 	i, err := f.argument(position)
 	if err != nil || f.args[i].IsNull() {
@@ -165,7 +165,7 @@ func (f *formatter) indirectWidth(position int) (int, error) {
 	return int(v.Int()), nil
 }
 
-// argument returns the index of an argument; 0 is the one behind that used last.
+// argument returns the index of the argument at position. Position 0 means the argument after the one used last.
 func (f *formatter) argument(position int) (int, error) {
 	if position == 0 {
 		position = f.next + 1
@@ -177,7 +177,7 @@ func (f *formatter) argument(position int) (int, error) {
 	return position, nil
 }
 
-// argumentAs writes an argument, filled up with blanks to a width.
+// argumentAs writes argument i as verb specifies, padded with spaces to width.
 func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 	v, t := f.args[i], argType(f.call, i)
 	if verb == 'I' && v.IsNull() {
@@ -201,7 +201,7 @@ func (f *formatter) argumentAs(verb byte, i, width int, left bool) error {
 	return f.err
 }
 
-// shown is the text of an argument of format().
+// formatArgument returns the text of an argument of format(), quoted as verb requires.
 func (e *Env) shown(v datum.Datum, t datum.Type, verb byte) (string, error) {
 	if v.IsNull() {
 		return when(verb == 'L', "NULL"), nil

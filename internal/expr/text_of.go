@@ -8,13 +8,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// textOf is the text of a value that is not NULL. Its size is looked at before it is made.
+// textOf returns the text form of a non-NULL value. It estimates the size first, and builds a large text in pieces.
 func (e *Env) textOf(v datum.Datum, t datum.Type) (string, error) {
 	if t.IsOIDAlias() && (e.Format == nil || e.Format.Names == nil) {
-		return "", pgerror.NotSupported("the text of a %s in a place where the catalog is not known", t)
+		return "", pgerror.NotSupported("converting %s to text in a context without catalog access", t)
 	}
 	if (e.Format == nil || e.Format.Names == nil) && hasOIDAlias(v) {
-		return "", pgerror.NotSupported("the text of a row with names of the catalog in a place where this is not known")
+		return "", pgerror.NotSupported("converting a row with OID alias fields to text in a context without catalog access")
 	}
 	switch v.Kind() {
 	case datum.KindInt, datum.KindJSON, datum.KindJSONB, datum.KindCIText:
@@ -33,7 +33,8 @@ func (e *Env) textOf(v datum.Datum, t datum.Type) (string, error) {
 	return s, w.err
 }
 
-// hasOIDAlias reports whether a row has a field whose text is a name of the catalog.
+// hasOIDAlias reports whether a row has a field of an OID alias type such as regclass, whose text form requires a
+// catalog lookup.
 func hasOIDAlias(v datum.Datum) bool {
 	row, fields := v.Record()
 	for i := range fields {
@@ -44,7 +45,7 @@ func hasOIDAlias(v datum.Datum) bool {
 	return false
 }
 
-// TextSize is about the length of a value's text, without what is escaped in it.
+// TextSize returns the approximate length of a value's text form, not counting escapes.
 func TextSize(v datum.Datum, t datum.Type) int {
 	switch v.Kind() {
 	case datum.KindText, datum.KindJSON, datum.KindJSONB, datum.KindCIText:
@@ -69,7 +70,7 @@ func TextSize(v datum.Datum, t datum.Type) int {
 	return 32
 }
 
-// value writes the text of a value.
+// value writes the text form of a value.
 func (w *writer) value(v datum.Datum, t datum.Type) {
 	small := TextSize(v, t) <= pieceBytes
 	switch {
@@ -106,7 +107,7 @@ func (w *writer) bytea(s string) {
 	}
 }
 
-// array writes a long array in pieces, of which datum writes those that are short.
+// array writes a large array in pieces. Runs of short elements are formatted by package datum.
 func (w *writer) array(a *datum.Array, t datum.Type) {
 	bounds := false
 	for _, d := range a.Dims {
@@ -162,7 +163,7 @@ func (w *writer) level(dims []datum.Dim, elems []datum.Datum, elem datum.Type) {
 	w.byte('}')
 }
 
-// record writes a long row.
+// record writes a large row.
 func (w *writer) record(v datum.Datum) {
 	row, fields := v.Record()
 	w.byte('(')
@@ -180,14 +181,14 @@ func (w *writer) record(v datum.Datum) {
 	w.byte(')')
 }
 
-// element writes a long element of an array.
+// element writes a large array element.
 func (w *writer) element(v datum.Datum, t datum.Type) {
 	w.part(v, t, func(piece string) bool { return strings.ContainsAny(piece, "\"\\{}, \t\n\r\v\f") }, func(piece string) string {
 		return strings.ReplaceAll(strings.ReplaceAll(piece, `\`, `\\`), `"`, `\"`)
 	})
 }
 
-// part writes what an array or a row has in it, with quotes if it needs them.
+// part writes an array element or a row field, quoted if necessary.
 func (w *writer) part(v datum.Datum, t datum.Type, needsQuotes func(piece string) bool, escape func(piece string) string) {
 	s, err := w.env.textOf(v, t)
 	if err != nil {
@@ -209,7 +210,7 @@ func (w *writer) part(v datum.Datum, t datum.Type, needsQuotes func(piece string
 	w.byte('"')
 }
 
-// escaped writes what escape makes of the pieces of a text.
+// escaped writes escape(piece) for each piece of s.
 func (w *writer) escaped(s string, escape func(piece string) string) {
 	for piece := range w.env.pieces(s, 4) {
 		if w.write(escape(piece)); w.err != nil {

@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// timeTZFunctions is the functions of time with time zone, with the oids, types and properties that
-// PostgreSQL 15 gives them (pg_proc).
+// timeTZFunctions returns the functions of time with time zone, with their OIDs, types and properties from
+// PostgreSQL 15's pg_proc.
 func timeTZFunctions() []fun {
 	return []fun{
 		{90015, "current_time", "", "timetz", "sh", withSession(currentTime)},
@@ -45,7 +45,7 @@ func timeTZToTime(_ *Env, v datum.Datum) (datum.Datum, error) {
 	return datum.NewTime(micros), nil
 }
 
-// timeToTimeTZ gives a time the offset that the session's zone has then today.
+// timeToTimeTZ converts a time to a timetz, using the offset that the session's time zone has at that time today.
 func timeToTimeTZ(env *Env, v datum.Datum) (datum.Datum, error) {
 	now := int64(0)
 	if env.Session != nil {
@@ -88,7 +88,7 @@ func dateAddTimeTZ(a, b datum.Datum) (datum.Datum, error) {
 	return timestampTZOf(checkTimestamp(ts + micros - int64(offset)*microSecond))
 }
 
-// timeTZAtZone is the same moment by another zone's clock, as that goes today.
+// timeTZAtZone implements AT TIME ZONE for a timetz, using the target zone's current offset.
 func timeTZAtZone(_ *Env, s *Session, a []datum.Datum) (datum.Datum, error) {
 	z, err := zoneArg(a[0])
 	if err != nil {

@@ -9,18 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// dateFields are the template patterns of to_char and to_date, so that the first
-// that fits is the longest.
+// dateFields lists the template patterns of to_char and to_date, ordered so that the first match is the longest.
 var dateFields = strings.Fields("A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 HH24 HH12 HH IDDD ID IW IYYY IYY IY I J " +
 	"MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y")
 
-// dateTemplate is a template for dates and times. fx is exact mode.
+// dateTemplate is a parsed template for dates and times. fx is true in fixed-format (FX) mode.
 type dateTemplate struct {
 	items []dateItem
 	fx    bool
 }
 
-// templateOf parses a template of dates or numbers, or takes the one that the call saw last.
+// templateOf returns the parsed date or number template for source, using the call's cached pattern if it matches.
 func templateOf[T any](c *Call, source string, parse func(string) (*T, error)) (*T, error) {
 	if p := c.kept(); p != nil && p.source == source {
 		if t, ok := p.template.(*T); ok {
@@ -28,7 +27,7 @@ func templateOf[T any](c *Call, source string, parse func(string) (*T, error)) (
 		}
 	}
 	if len(source) > maxTemplate {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "format template of more than %d bytes", maxTemplate)
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "format template is longer than %d bytes", maxTemplate)
 	}
 	source = strings.Clone(source)
 	t, err := parse(source)
@@ -39,12 +38,12 @@ func templateOf[T any](c *Call, source string, parse func(string) (*T, error)) (
 	return t, nil
 }
 
-// dateItem is a piece of a date template: a field, or a literal character.
+// dateItem is one item of a date template: a field or a literal character.
 type dateItem struct {
 	field   string // upper case; "" for a literal
-	written string // as in the template
+	written string // the field as spelled in the template
 	literal rune
-	fill    bool // FM
+	fill    bool // true if the field has the FM (fill mode) prefix
 	th      string
 }
 
@@ -73,11 +72,11 @@ func parseDateTemplate(s string) (*dateTemplate, error) {
 		}
 		if f, w := dateField(rest); f != "" {
 			it.field, it.written, s = f, w, rest[len(w):]
-			it.fill = it.fill || translated && (f == "MONTH" || f == "DAY") // names that are translated are not padded
+			it.fill = it.fill || translated && (f == "MONTH" || f == "DAY") // translated names are not padded
 			if len(s) >= 2 && (s[:2] == "TH" || s[:2] == "th") {
 				it.th, s = s[:2], s[2:]
 			}
-			s = strings.TrimPrefix(s, "SP") // PostgreSQL has not written it, and accepts it
+			s = strings.TrimPrefix(s, "SP") // PostgreSQL accepts SP but does not implement it
 			t.items = append(t.items, it)
 			continue
 		}
@@ -90,7 +89,7 @@ func parseDateTemplate(s string) (*dateTemplate, error) {
 	return t, nil
 }
 
-// appendLiteral takes a quoted text or one character.
+// appendLiteral consumes a double-quoted string or one character from s, and appends it to items as literals.
 func appendLiteral(items []dateItem, s string) ([]dateItem, string) {
 	if s[0] != '"' {
 		if s[0] == '\\' && len(s) > 1 && s[1] == '"' {
@@ -110,8 +109,8 @@ func appendLiteral(items []dateItem, s string) ([]dateItem, string) {
 	return items, strings.TrimPrefix(s, `"`)
 }
 
-// dateField finds the field that s begins with, in upper or lower case, or
-// capitalised where it is a name.
+// dateField returns the field at the start of s. Fields may be in upper or lower case, and day and month names may
+// also be capitalized.
 func dateField(s string) (field, written string) {
 	for _, f := range dateFields {
 		if len(s) < len(f) || s[0]&^('a'-'A') != f[0] {
@@ -128,14 +127,14 @@ func dateField(s string) (field, written string) {
 	return "", ""
 }
 
-// moment is a timestamp or interval taken apart.
+// dateTimeParts is a timestamp or interval broken down into fields.
 type moment struct {
 	year, month, day, yday   int
 	hour, minute, second, us int64
-	days                     int64 // date number
+	days                     int64 // days since 2000-01-01
 	interval                 bool
 	zone                     string
-	offset                   int64 // seconds
+	offset                   int64 // UTC offset in seconds
 	zoned                    bool
 }
 
@@ -152,7 +151,7 @@ func (m *moment) clock(us int64) {
 	m.second, m.us = us/microSecond%60, us%microSecond
 }
 
-// dateToChar is to_char of timestamps and intervals.
+// dateToChar implements to_char for timestamps and intervals.
 func dateToChar(env *Env, c *Call, a []datum.Datum) (datum.Datum, error) {
 	if a[1].Text() == "" {
 		return datum.Datum{}, nil
@@ -202,7 +201,7 @@ var monthNames = [...]string{"January", "February", "March", "April", "May", "Ju
 
 var romanMonths = [...]string{"I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"}
 
-// caseLike writes a name in the case of the field as written.
+// caseLike returns name in the same letter case as the template field written.
 func caseLike(name, written string) string {
 	switch {
 	case written == strings.ToUpper(written):
@@ -213,7 +212,7 @@ func caseLike(name, written string) string {
 	return name
 }
 
-// shown is the year without a year 0.
+// displayYear returns the year as it is printed. There is no year 0, and BC years are positive.
 func (m *moment) shown() int {
 	if m.interval || m.year > 0 {
 		return m.year
@@ -236,7 +235,7 @@ func (m *moment) write(b *strings.Builder, it *dateItem) error {
 	if n, width, ok := m.number(it.field); ok {
 		fraction := it.field == "MS" || it.field == "US" || strings.HasPrefix(it.field, "FF")
 		switch {
-		case fraction: // has its digits always, and no place for a sign
+		case fraction: // fractions keep their full width and have no sign position
 		case it.fill:
 			width = 0
 		case n < 0 && width > 0 && it.field != "DD" && it.field != "DDD" && it.field != "WW":
@@ -254,7 +253,7 @@ func (m *moment) write(b *strings.Builder, it *dateItem) error {
 	return nil
 }
 
-// number is the value and width of a numeric field.
+// number returns the value and width of a numeric field. ok is false for other fields.
 func (m *moment) number(field string) (n int64, width int, ok bool) {
 	switch field {
 	case "HH", "HH12":
@@ -300,7 +299,7 @@ func (m *moment) number(field string) (n int64, width int, ok bool) {
 	return m.calendarNumber(field)
 }
 
-// intervalDay reads the parts of an interval as those of a date.
+// intervalDay returns the day number that results from treating the fields of an interval as a date.
 func intervalDay(year, month, day int) int64 {
 	if month <= 0 {
 		year, month = year-1, month+12
@@ -308,7 +307,7 @@ func intervalDay(year, month, day int) int64 {
 	return datum.DaysOf(year, month, day)
 }
 
-// calendarNumber is the value of a field that follows from the date.
+// calendarNumber is like number for fields that are derived from the date, such as the week.
 func (m *moment) calendarNumber(field string) (n int64, width int, ok bool) {
 	y, w := isoWeek(m.days)
 	if y <= 0 && !m.interval {
@@ -348,7 +347,7 @@ func (m *moment) calendarNumber(field string) (n int64, width int, ok bool) {
 	return 0, 0, false
 }
 
-// name is the text of all other fields, and the width that it is padded to.
+// name returns the text of a field that number does not handle, and the width to which it is padded.
 func (m *moment) name(it *dateItem) (s string, width int) {
 	switch it.field {
 	case "AM", "PM":
@@ -369,7 +368,7 @@ func (m *moment) name(it *dateItem) (s string, width int) {
 		return caseLike(monthNames[m.month-1][:3], it.written), 0
 	case "RM":
 		n := m.month
-		switch { // 12 months of an interval are a year and none, and those below zero count backwards
+		switch { // an interval of whole years has month 0, and negative months count backwards
 		case n < 0:
 			n += 13
 		case n == 0 && m.year == 0:
@@ -403,8 +402,8 @@ func pick[T any](b bool, yes, no T) T {
 	return no
 }
 
-// offsetText is the distance from UTC in hours of so many digits, with minutes where
-// there are any.
+// offsetText formats the UTC offset with the given number of digits for the hours. If minutes is true, nonzero
+// minutes are included.
 func (m *moment) offsetText(digits int, minutes bool) string {
 	o, sign := m.offset, "+"
 	if o < 0 {
@@ -417,7 +416,7 @@ func (m *moment) offsetText(digits int, minutes bool) string {
 	return s
 }
 
-// ordinal is the English ending of a number, in the case that th asks for.
+// ordinal returns the English ordinal suffix for the number s, in the letter case of th.
 func ordinal(s, th string) string {
 	if th == "" || s == "" {
 		return ""

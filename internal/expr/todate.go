@@ -13,19 +13,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// dateReader reads a text by a date template.
+// dateReader parses a text according to a date template.
 type dateReader struct {
 	*dateTemplate
 	s, whole string
 
-	// What was read; 0: nothing.
+	// The fields parsed so far. 0 means that a field has not been set.
 	year, century, month, day, yday, julian, week, monthWeek int
-	weekday                                                  int // 1: Monday
+	weekday                                                  int // 1 is Monday
 	calendar                                                 string
-	hour, minute, second, ms, us                             int64 // ms is in microseconds, too
+	hour, minute, second, ms, us                             int64 // ms and us are both in microseconds
 	pm, am, bc, clock12, shortYear                           bool
 	offset                                                   int64
-	precision                                                int // of FF1 to FF6
+	precision                                                int // fractional digits requested by FF1 to FF6
 	negative, hasZone, minus                                 bool
 }
 
@@ -98,7 +98,7 @@ func readDate(c *Call, s, template string) (*dateReader, error) {
 			extra = r.literal(it, extra)
 			continue
 		}
-		// A minus that was skipped as a separator may be the sign of a zone.
+		// A minus that was skipped as a separator may be the sign of a time zone offset.
 		r.minus = extra > 0 && strings.HasSuffix(r.whole[:len(r.whole)-len(r.s)], "-")
 		extra = 0
 		if err := r.field(i); err != nil {
@@ -108,7 +108,7 @@ func readDate(c *Call, s, template string) (*dateReader, error) {
 	return r, nil
 }
 
-// blank tells spaces and separators of a template, which match any of them.
+// blank reports whether the item is a space or separator, which matches any space or separator in the input.
 func (it *dateItem) blank() bool {
 	return it.field == "" && it.written == "" && (unicode.IsSpace(it.literal) || separator(it.literal))
 }
@@ -117,7 +117,8 @@ func separator(r rune) bool {
 	return r > 0x20 && r < 0x7f && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 }
 
-// literal skips what stands for a literal of the template.
+// literal skips the input that corresponds to a literal of the template. extra counts the surplus characters
+// skipped so far, and the result is its new value.
 func (r *dateReader) literal(it *dateItem, extra int) int {
 	if r.s == "" {
 		return extra
@@ -146,8 +147,7 @@ func (r *dateReader) outOfRange() error {
 	return pgerror.New(pgerror.DatetimeFieldOverflow, "date/time field value out of range: \"%s\"", r.whole)
 }
 
-// nextEnds reports whether digits of item i end by themselves, because what
-// follows is no digit.
+// nextEnds reports whether the digits of item i are delimited, because the next template item is not a digit.
 func (r *dateReader) nextEnds(i int) bool {
 	if r.items[i].th != "" || i+1 == len(r.items) {
 		return true
@@ -159,8 +159,7 @@ func (r *dateReader) nextEnds(i int) bool {
 	return !unicode.IsDigit(next.literal)
 }
 
-// int reads a number of at most width digits, or all digits where they end by
-// themselves.
+// int reads a number of at most width digits. If the number is delimited (see nextEnds), it reads all digits.
 func (r *dateReader) int(i, width int) (n, digits int, err error) {
 	it := &r.items[i]
 	r.s = strings.TrimLeft(r.s, " \t\n\v\f\r")
@@ -197,7 +196,8 @@ func (r *dateReader) int(i, width int) (n, digits int, err error) {
 
 func cutRunes(s string, n int) string { return s[:runeOffset(s, int64(n))] }
 
-// oneOf reads one of some names, or its first letters where short is not 0; -1 where there is none.
+// oneOf reads one of names and returns its index, or -1 if none matches. If short is not 0, it matches only the
+// first short letters of each name.
 func (r *dateReader) oneOf(names []string, short int) int {
 	for i, n := range names {
 		if short > 0 {
@@ -211,7 +211,8 @@ func (r *dateReader) oneOf(names []string, short int) int {
 	return -1
 }
 
-// nameLength is the length of names in MON and DY; 0: the whole name.
+// nameLength returns the length of the abbreviated names for MON and DY. For other fields it returns 0, which means
+// the full name.
 func nameLength(field string) int {
 	if field == "MON" || field == "DY" {
 		return 3
@@ -219,8 +220,8 @@ func nameLength(field string) int {
 	return 0
 }
 
-// calendarOf tells whether a field is of the Gregorian year, or of the ISO year, which
-// has weeks; "" for those that go with both.
+// calendarOf returns whether a field belongs to the Gregorian or the ISO week calendar, or "" if it can be used
+// with both.
 func calendarOf(field string) string {
 	switch field {
 	case "IYYY", "IYY", "IY", "I", "IW", "ID", "IDDD":
@@ -231,7 +232,7 @@ func calendarOf(field string) string {
 	return ""
 }
 
-// set keeps a value that was read for a field, where there is no other one for it.
+// set stores a parsed value in field. It fails if the field already has a different value.
 func (r *dateReader) set(field *int, n int, it *dateItem) error {
 	if *field != 0 && *field != n {
 		return pgerror.New(pgerror.InvalidDatetimeFormat, "conflicting values for \"%s\" field in formatting string", it.written).
@@ -279,7 +280,7 @@ func (r *dateReader) field(i int) error {
 		}
 		return r.set(&r.weekday, (day+6)%7+1, it)
 	case "RM":
-		for k := range slices.Backward(romanMonths[:]) { // none begins a smaller one
+		for k := range slices.Backward(romanMonths[:]) { // largest first, since no numeral is a prefix of a smaller one
 			if r.oneOf(romanMonths[k:k+1], 0) == 0 {
 				return r.set(&r.month, k+1, it)
 			}
@@ -321,7 +322,7 @@ func (r *dateReader) badName(it *dateItem) error {
 	return r.bad(it, word, "The given value did not match any of the allowed values for this field.")
 }
 
-// fieldWidth is the number of digits of a field.
+// fieldWidth returns the number of digits of a field.
 func fieldWidth(f string) int {
 	switch f {
 	case "YYYY", "IYYY", "SSSS", "SSSSS":
@@ -390,7 +391,7 @@ func (r *dateReader) numberField(i int) error {
 	case "SSSS", "SSSSS":
 		r.hour, r.minute, r.second = int64(n/3600), int64(n/60%60), int64(n%60)
 	case "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
-		if it.field == "MS" { // more digits are a number of milliseconds all the same
+		if it.field == "MS" { // even more than three digits are a number of milliseconds
 			digits = min(digits, 3)
 		}
 		us := int64(n)
@@ -413,7 +414,7 @@ func (r *dateReader) numberField(i int) error {
 	return nil
 }
 
-// completeYear completes a year of less than four digits towards 2020.
+// completeYear expands a year of fewer than four digits to the matching year nearest to 2020.
 func completeYear(n int) int {
 	switch {
 	case n < 0:
@@ -430,9 +431,9 @@ func completeYear(n int) int {
 	return n
 }
 
-// fullYear is the year, counted so that 0 is 1 BC.
+// fullYear returns the astronomical year, in which 0 is 1 BC.
 func (r *dateReader) fullYear() int {
-	sign := pick(r.bc, -1, 1) // what is negative is before Christ, and so the other way round with BC
+	sign := pick(r.bc, -1, 1) // a negative year means BC, and the BC field inverts the sign
 	y := sign * r.year
 	if c := sign * r.century; c != 0 && (y == 0 || r.shortYear) {
 		within := cmp.Or(r.year%100, 100)
@@ -447,8 +448,8 @@ func (r *dateReader) fullYear() int {
 	return y
 }
 
-// date is the number of the day. Where several fields name it, the Julian day goes first,
-// then a week, a day of the month and a day of the year.
+// date returns the day number. If several fields specify the day, the order of precedence is Julian day, week, day
+// of the month, day of the year.
 func (r *dateReader) date() (int64, error) {
 	if r.julian != 0 {
 		return int64(r.julian) - julianDay2000, nil
@@ -459,7 +460,7 @@ func (r *dateReader) date() (int64, error) {
 	}
 	yday, day := r.yday, r.day
 	firstWeek := datum.DaysOf(y, 1, 4)
-	firstWeek -= (weekday(firstWeek) + 6) % 7 // its Monday
+	firstWeek -= (weekday(firstWeek) + 6) % 7 // Monday of the first ISO week
 	switch {
 	case r.week != 0 && r.calendar == "ISO":
 		return firstWeek + int64(r.week-1)*7 + int64(max(r.weekday, 1)-1), nil

@@ -1,7 +1,7 @@
 package expr
 
-// traits say which kinds of nodes an expression has. A node keeps those of all that is below it, so that
-// planning asks for them without a walk, which nobody could interrupt.
+// traits is a bit set of the kinds of nodes in an expression. Each node stores the traits of its descendants, so
+// the planner can query them without a tree walk that could not be interrupted.
 type traits uint16
 
 const (
@@ -12,15 +12,15 @@ const (
 	hasVolatile
 	hasPerRow       // a node whose value may differ from row to row
 	hasSession      // see NeedsSession
-	hasSessionCall  // see AsksSession
+	hasSessionCall  // see HasVolatileSessionCall
 	hasSessionByRow // see NeedsSessionByRow
 	hasFoldable     // a node that Fold may replace
 )
 
-// has reports whether an expression, which may be nil, has any of some traits.
+// hasTraits reports whether e, which may be nil, has any of the given traits.
 func has(e Expr, some traits) bool { return traitsOf(e)&some != 0 }
 
-// traitsOf are the traits of a node and of what is below it.
+// traitsOf returns the combined traits of a node and its descendants.
 func traitsOf(e Expr) traits {
 	var t traits
 	ofSession := false
@@ -44,7 +44,7 @@ func traitsOf(e Expr) traits {
 		}
 	case *Cast:
 		if ofCatalog(e.Arg.Type(), e.Typ) {
-			t, ofSession = hasSession, !element(e.Typ).IsEnum() // see labelled
+			t, ofSession = hasSession, !element(e.Typ).IsEnum() // enum casts can be pushed down; see pushdownEnumCast
 		}
 	case *Call:
 		if ofSession = e.Fn.Session; ofSession {
@@ -77,24 +77,23 @@ func HasColumns(e Expr) bool { return has(e, hasColumn) }
 // HasParams reports whether an expression reads parameters.
 func HasParams(e Expr) bool { return has(e, hasParam) }
 
-// HasSubquery reports whether an expression can be evaluated by the coordinator alone, since
-// a query is in it.
+// HasSubquery reports whether an expression contains a subquery, in which case only the coordinator can evaluate
+// it.
 func HasSubquery(e Expr) bool { return has(e, hasSubquery) }
 
-// NeedsSession reports whether an expression calls a function that only
-// Env.Session can answer, or looks names up in the catalog.
+// NeedsSession reports whether an expression calls a function that requires Env.Session, or looks up names in the
+// catalog.
 func NeedsSession(e Expr) bool { return has(e, hasSession) }
 
-// AsksSession reports whether an expression calls a function of the session that may have another value
-// for each row: nextval.
+// HasVolatileSessionCall reports whether an expression calls a session function whose result may differ for each
+// row, such as nextval.
 func AsksSession(e Expr) bool { return has(e, hasSessionCall) }
 
-// NeedsSessionByRow reports whether the session has to evaluate a part of an expression for each row: what
-// HideSession refuses.
+// NeedsSessionByRow reports whether the session must evaluate part of an expression for each row.
+// ParameterizeSession rejects such expressions.
 func NeedsSessionByRow(e Expr) bool { return has(e, hasSessionByRow) }
 
-// VolatilityOf is the highest volatility of the functions and casts in an
-// expression.
+// VolatilityOf returns the highest volatility of the functions and casts in an expression.
 func VolatilityOf(e Expr) Volatility {
 	switch t := traitsOf(e); {
 	case t&hasVolatile != 0:

@@ -4,8 +4,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// The polymorphic pseudo-types that functions are declared with, by their oids
-// in PostgreSQL.
+// The PostgreSQL OIDs of the polymorphic pseudo-types used in function declarations.
 const (
 	oidAny                = 2276
 	oidAnyArray           = 2277
@@ -17,10 +16,10 @@ const (
 	oidAnyCompatibleNon   = 5079
 )
 
-// typeOf makes a type without modifier.
+// typeOf returns the type with the given OID and no modifier.
 func typeOf(oid uint32) datum.Type { return datum.Type{OID: oid, Mod: -1} }
 
-// base drops the modifier.
+// base returns t without its type modifier.
 func base(t datum.Type) datum.Type {
 	t.Mod = -1
 	return t
@@ -34,7 +33,7 @@ func polymorphic(oid uint32) bool {
 	return false
 }
 
-// category is PostgreSQL's typcategory.
+// category returns the type's category, as in pg_type.typcategory.
 func category(t datum.Type) byte {
 	switch base(t) {
 	case datum.Bool:
@@ -73,7 +72,7 @@ func category(t datum.Type) byte {
 	return 'U'
 }
 
-// preferred is PostgreSQL's typispreferred, for the category given.
+// preferred reports whether t is a preferred type of category cat, as in pg_type.typispreferred.
 func preferred(cat byte, t datum.Type) bool {
 	if category(t) != cat {
 		return false
@@ -85,7 +84,7 @@ func preferred(cat byte, t datum.Type) bool {
 	return false
 }
 
-// typeName is the type's name in error messages; it knows the pseudo-types too.
+// typeName returns the name of a type or pseudo-type for error messages.
 func typeName(t datum.Type) string {
 	switch t.OID {
 	case oidAny:

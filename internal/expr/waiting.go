@@ -2,16 +2,17 @@ package expr
 
 import "github.com/ssmr/ssmr/internal/datum"
 
-// A small value is made without asking Env.Reserve. But any number of them can wait at once for those that they are
-// combined with: the elements of a list, or an operand on each level of a deep expression. They count as long as they wait.
+// Small values are allocated without calling Env.Reserve. However, any number of them can be pending at once,
+// waiting for other operands to be evaluated. Examples are the elements of a list, and one operand at each level of
+// a deep expression. Their total size is therefore accounted for while they are pending.
 
-// waiting is the size of the small values that wait, and how much of it was asked for.
+// pendingMemory tracks the total size of the pending small values, and how much of it has been reserved.
 type waiting struct{ bytes, reserved int64 }
 
-// shallow is the depth of an expression in which only some values can wait.
+// shallowDepth is the expression depth up to which so few values can be pending that they need no accounting.
 const shallow = 4
 
-// wait counts the value of an expression until resume.
+// addPending accounts for v, the value of x, until releasePending is called.
 func (e *Env) wait(x Expr, v *datum.Datum) error {
 	w := &e.waiting
 	if w.bytes += smallBytes(x, v); w.bytes-w.reserved <= smallValue || e.Reserve == nil {
@@ -24,15 +25,16 @@ func (e *Env) wait(x Expr, v *datum.Datum) error {
 	return err
 }
 
-// resume gives back what has begun to wait since Env.waiting was as before.
+// releasePending releases the values that have become pending since Env.pending had the value before.
 func (e *Env) resume(before waiting) {
 	if e.waiting.reserved > before.reserved {
-		_ = e.Reserve(before.reserved - e.waiting.reserved) // what is given back is not refused
+		_ = e.Reserve(before.reserved - e.waiting.reserved) // releasing memory cannot fail
 	}
 	e.waiting = before
 }
 
-// smallBytes is the memory of an expression's value that was made without asking.
+// unreservedSize returns the memory of v, the value of x, if it was allocated without a reservation. Otherwise it
+// returns 0.
 func smallBytes(x Expr, v *datum.Datum) int64 {
 	switch x.(type) {
 	case *Column, *Param, *Const:
@@ -47,7 +49,7 @@ func smallBytes(x Expr, v *datum.Datum) int64 {
 	return 0
 }
 
-// evalAfter evaluates an expression while the value of the one before it waits.
+// evalAfter evaluates x while accounting for v, the pending value of the earlier operand first.
 func (e *Env) evalAfter(first Expr, v *datum.Datum, x Expr) (datum.Datum, error) {
 	if x.extent().depth <= shallow {
 		return x.Eval(e)
@@ -59,7 +61,7 @@ func (e *Env) evalAfter(first Expr, v *datum.Datum, x Expr) (datum.Datum, error)
 	return x.Eval(e)
 }
 
-// push evaluates a list onto the stack, where its values wait.
+// push evaluates the expressions in list and pushes their values onto the stack as pending values.
 func (e *Env) push(list []Expr) error {
 	for _, x := range list {
 		v, err := x.Eval(e)
@@ -74,15 +76,15 @@ func (e *Env) push(list []Expr) error {
 	return nil
 }
 
-// pop takes the stack, and what waits, back to what they were.
+// pop truncates the stack to base and releases the pending values added since before.
 func (e *Env) pop(base int, before waiting) {
 	clear(e.stack[base:])
 	e.stack = e.stack[:base]
 	e.resume(before)
 }
 
-// AppendValues evaluates a list, and appends its values. The small ones count until it returns: who keeps them asks
-// SmallBytes.
+// AppendValues evaluates the expressions in list and appends the results to values. Small values are accounted for
+// only until it returns. A caller that retains them must reserve UnreservedBytes itself.
 func (e *Env) AppendValues(values []datum.Datum, list []Expr) ([]datum.Datum, error) {
 	defer e.resume(e.waiting)
 	for i, x := range list {
@@ -101,7 +103,7 @@ func (e *Env) AppendValues(values []datum.Datum, list []Expr) ([]datum.Datum, er
 	return values, nil
 }
 
-// SmallBytes is the memory of those values of a list that were made without asking Env.Reserve.
+// UnreservedBytes returns the total memory of the values of list that were allocated without calling Env.Reserve.
 func SmallBytes(list []Expr, values []datum.Datum) (sum int64) {
 	for i, x := range list {
 		sum += smallBytes(x, &values[i])

@@ -7,11 +7,11 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Walk visits an expression and what is below it, parents first. Where visit
-// returns false it does not go deeper.
+// Walk visits an expression and its descendants, parents first. If visit returns false, Walk skips the children of
+// that node.
 func Walk(e Expr, visit func(Expr) bool) { _ = WalkWithin(nil, e, visit) }
 
-// WalkWithin is Walk for what may be large. Its error is that of stop.
+// WalkInterruptible is like Walk, but stops early and returns the error if stop fails.
 func WalkWithin(stop Interrupter, e Expr, visit func(Expr) bool) error {
 	if e == nil || !visit(e) {
 		return nil
@@ -27,18 +27,18 @@ func WalkWithin(stop Interrupter, e Expr, visit func(Expr) bool) error {
 	return nil
 }
 
-// Rewrite replaces nodes, children first. change gets each node over its changed
-// children and returns what stands in its place; it must keep the type.
+// Rewrite transforms an expression bottom-up. change receives each node with its children already rewritten, and
+// returns the replacement, which must have the same type.
 func Rewrite(e Expr, change func(Expr) (Expr, error)) (Expr, error) {
 	return rewrite(nil, e, 0, change)
 }
 
-// RewriteWithin is Rewrite for what may be large.
+// RewriteInterruptible is like Rewrite, but can be interrupted by stop.
 func RewriteWithin(stop Interrupter, e Expr, change func(Expr) (Expr, error)) (Expr, error) {
 	return rewrite(stop, e, 0, change)
 }
 
-// rewrite is Rewrite of the parts that have one of some traits; 0: of all.
+// rewrite implements Rewrite. If only is not 0, it skips subtrees that have none of those traits.
 func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, error)) (Expr, error) {
 	if e == nil || only != 0 && !has(e, only) {
 		return e, nil
@@ -69,7 +69,7 @@ func rewrite(stop Interrupter, e Expr, only traits, change func(Expr) (Expr, err
 	return change(e)
 }
 
-// StoredColumns are the columns that an encoded expression reads, each once, in the order in which it does.
+// StoredColumns returns the distinct columns that an encoded expression reads, in order of first appearance.
 func StoredColumns(encoded []byte) (columns []int) {
 	x, err := Decode(encoded)
 	if err != nil {
@@ -99,11 +99,10 @@ func Columns(e Expr, into map[int]bool) {
 	}
 }
 
-// Same reports whether two expressions are the same expression of the same type.
+// Same reports whether two expressions are Equal and have the same type.
 func Same(a, b Expr) bool { return a.Type() == b.Type() && Equal(a, b) }
 
-// ColumnLabel is the name of the column that an expression is, maybe behind a cast;
-// "input" for others.
+// ColumnLabel returns the column name if e is a column or a cast of one. Otherwise it returns "input".
 func ColumnLabel(e Expr) string {
 	if c, ok := e.(*Cast); ok {
 		e = c.Arg
@@ -114,10 +113,10 @@ func ColumnLabel(e Expr) string {
 	return "input"
 }
 
-// MapColumns gives columns other indexes.
+// MapColumns returns e with each column index i replaced by index(i).
 func MapColumns(e Expr, index func(int) int) (Expr, error) { return MapColumnsWithin(nil, e, index) }
 
-// MapColumnsWithin is MapColumns for what may be large.
+// MapColumnsInterruptible is like MapColumns, but can be interrupted by stop.
 func MapColumnsWithin(stop Interrupter, e Expr, index func(int) int) (Expr, error) {
 	return rewrite(stop, e, hasColumn, func(e Expr) (Expr, error) {
 		if c, ok := e.(*Column); ok {
@@ -130,7 +129,7 @@ func MapColumnsWithin(stop Interrupter, e Expr, index func(int) int) (Expr, erro
 func nodeVolatility(e Expr) Volatility {
 	switch e := e.(type) {
 	case *Call:
-		if id := e.Fn.ID; id == textAnyCat || id == anyTextCat { // PostgreSQL sees a cast in their place
+		if id := e.Fn.ID; id == textAnyCat || id == anyTextCat { // PostgreSQL treats these as casts to text
 			return max(castVolatility(e.Args[0].Type(), datum.Text), castVolatility(e.Args[1].Type(), datum.Text))
 		}
 		return e.Fn.Volatility
@@ -153,13 +152,14 @@ func nodeVolatility(e Expr) Volatility {
 	return Immutable
 }
 
-// What || does with a text and something else.
+// The OIDs of the functions that implement || between text and another type.
 const (
 	textAnyCat = 2003
 	anyTextCat = 2004
 )
 
-// castVolatility tells casts that depend on the time zone, the date or the interval style.
+// castVolatility returns Stable for casts that depend on the catalog or on session settings such as the time zone,
+// date style or interval style. Other casts are Immutable.
 func castVolatility(from, to datum.Type) Volatility {
 	from, to = element(from), element(to)
 	if from.OID == to.OID {
@@ -174,14 +174,14 @@ func castVolatility(from, to datum.Type) Volatility {
 	return Immutable
 }
 
-// ofCatalog reports whether a cast looks names up in the catalog: between regclass, or its like, and a
-// text, or from a text to an enum. So it is with their arrays.
+// castNeedsCatalog reports whether a cast looks up names in the catalog. That is true for casts between text and an
+// OID alias type such as regclass, for casts from text to an enum, and for the corresponding array casts.
 func ofCatalog(from, to datum.Type) bool {
 	from, to = element(from), element(to)
 	return from.IsOIDAlias() && category(to) == 'S' || category(from) == 'S' && (to.IsOIDAlias() || to.IsEnum())
 }
 
-// element is the type of an array's elements; any other type is its own.
+// elementType returns the element type of an array type, or t itself if it is not an array.
 func element(t datum.Type) datum.Type {
 	if e, ok := t.Elem(); ok {
 		return e
@@ -189,40 +189,40 @@ func element(t datum.Type) datum.Type {
 	return t
 }
 
-// Fold evaluates the immutable parts of an expression that read neither row nor
-// parameters. A part that fails is left as it is, to fail when it is reached.
+// Fold performs constant folding: it evaluates the immutable subexpressions that read neither columns nor
+// parameters. A subexpression that fails is left unchanged, so that it fails only if execution reaches it.
 func Fold(e Expr) (Expr, error) { return new(Folder).Fold(e) }
 
-// Folder folds the expressions of one statement. They have a bound together: parts that
-// cost more than about a millisecond are left to where they can be cancelled. The zero
-// value is ready for use.
+// ConstantFolder folds the expressions of one statement, which share a work budget of about one millisecond.
+// Subexpressions that exceed the budget are left for execution, which can be cancelled. The zero value is ready for
+// use.
 type Folder struct {
-	// Interrupt ends folding with its Err's error; nil: nothing does.
+	// Interrupt cancels folding, which then returns the error from Err. It may be nil.
 	Interrupt Interrupter
-	// Made is about the memory of the constants that were made.
+	// AllocatedBytes is the approximate memory of the constants that folding has created.
 	Made int64
 
 	env Env
 }
 
-// foldWork is what folding may cost.
+// foldWork is the work budget for constant folding.
 const foldWork = 1 << 20
 
-// constEnv evaluates what is constant.
+// constEnv returns an Env for evaluating constant expressions within the foldWork budget.
 func constEnv() *Env {
 	env := &Env{}
 	env.LimitWork(foldWork)
 	return env
 }
 
-// Fold is Fold within the bound.
+// Fold is like the function Fold, but uses f's shared budget.
 func (f *Folder) Fold(e Expr) (Expr, error) {
 	env := &f.env
 	if !env.limited {
 		env.LimitWork(foldWork)
 	}
 	env.Interrupt = f.Interrupt
-	if err := env.interrupted(); err != nil { // there may be many that have nothing to fold
+	if err := env.interrupted(); err != nil { // also poll if there are many expressions with nothing to fold
 		return nil, err
 	}
 	return rewrite(f.Interrupt, e, hasFoldable, func(e Expr) (Expr, error) {
@@ -238,7 +238,7 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 			}
 		}
 		v, err := e.Eval(env)
-		if err == nil && v.MemoryBytes() <= foldWork { // it may be part of a value that is not counted
+		if err == nil && v.MemoryBytes() <= foldWork { // v may keep a larger, unaccounted value alive
 			v, err = env.Clone(v)
 		}
 		if err != nil {
@@ -249,7 +249,7 @@ func (f *Folder) Fold(e Expr) (Expr, error) {
 	})
 }
 
-// foldLogic simplifies AND and OR of which some arguments are constants.
+// foldLogic simplifies an AND or OR that has some constant arguments.
 func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 	var args []Expr
 	var neutral bool
@@ -280,12 +280,11 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 	return e.with(stop, kept)
 }
 
-// HideSession replaces the parts of an expression that a partition cannot or
-// should not evaluate, because they depend on the session or its clock, by what
-// param returns for them: a *Param that stands for the value, which the session
-// evaluates once per statement (with Env.Session set). Such parts read no
-// columns; 0A000 for a session function that does, or that must be called for
-// each row (nextval).
+// ParameterizeSession prepares an expression for pushdown. It finds the subexpressions that depend on the session
+// or its clock, which a partition cannot or should not evaluate, and replaces each with the *Param that param
+// returns for it. The session evaluates those subexpressions once per statement, with Env.Session set, so they must
+// not read columns. ParameterizeSession fails with 0A000 if a session function reads columns or must be called for
+// each row, as nextval must.
 func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {
 	switch t := traitsOf(e); {
 	case t&(hasStable|hasVolatile) == 0:
@@ -294,7 +293,7 @@ func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) 
 		return param(e)
 	}
 	if c, ok := e.(*Call); ok && c.Fn.Session {
-		return nil, pgerror.NotSupported("function %s in a place where it is evaluated for each row",
+		return nil, pgerror.NotSupported("function %s in an expression that is evaluated for each row",
 			signature(c.Fn.Name, c.Fn.Args))
 	}
 	if c, ok := e.(*Cast); ok && element(c.Typ).IsEnum() && ofCatalog(c.Arg.Type(), c.Typ) {
@@ -305,7 +304,7 @@ func HideSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) 
 		return labelled(arg, c.Typ, param)
 	}
 	if c, ok := e.(*Cast); ok && ofCatalog(c.Arg.Type(), c.Typ) {
-		return nil, pgerror.NotSupported("a cast from %s to %s in a place where it is evaluated for each row", c.Arg.Type(), c.Typ)
+		return nil, pgerror.NotSupported("a cast from %s to %s in an expression that is evaluated for each row", c.Arg.Type(), c.Typ)
 	}
 	kids := e.children()
 	fresh := make([]Expr, len(kids))

@@ -5,15 +5,15 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// WindowCall is a call of a function that is defined over a window alone: row_number and
-// its like. Aggregates over a window are Aggregates.
+// WindowCall is a call of a pure window function, such as row_number. An aggregate used over a window is an
+// Aggregate instead.
 type WindowCall struct {
 	Fn   *Overload
 	Args []Expr
 	Typ  datum.Type
 }
 
-// windowTable holds the window functions, with the oids that they have in PostgreSQL.
+// windowTable lists the window functions with their PostgreSQL OIDs.
 var windowTable = [...]struct {
 	id              uint32
 	name, args, ret string
@@ -35,7 +35,7 @@ var windowTable = [...]struct {
 	{3114, "nth_value", "anyelement,int4", "anyelement"},
 }
 
-// IsWindowFunction reports whether a function of that name is defined over a window alone.
+// IsWindowFunction reports whether name is a function that can be called only over a window.
 func IsWindowFunction(name string) bool {
 	for i := range windowTable {
 		if windowTable[i].name == name {
@@ -45,7 +45,7 @@ func IsWindowFunction(name string) bool {
 	return false
 }
 
-// NewWindowCall calls a window function. Errors as those of NewFunction.
+// NewWindowCall builds a call of a window function. It fails with the same errors as NewFunction.
 func NewWindowCall(name string, args []Expr) (*WindowCall, error) {
 	types := make([]datum.Type, len(args))
 	for i, a := range args {
@@ -73,7 +73,7 @@ func NewWindowCall(name string, args []Expr) (*WindowCall, error) {
 	return call, err
 }
 
-// FormatWindowCall writes a call as SQL, without its window.
+// FormatWindowCall returns the SQL text of a call, without the OVER clause.
 func FormatWindowCall(c *WindowCall) string {
 	p := &printer{}
 	p.put(QuoteIdent(c.Fn.Name), "(")
@@ -82,9 +82,10 @@ func FormatWindowCall(c *WindowCall) string {
 	return p.b.String()
 }
 
-// NewWithin is the condition of an end of a RANGE frame. It is over a row of three: a value of
-// the column that the window is ordered by, that of the current row, and the offset. value is the type
-// that these are added in. less says that the value must not be greater than the sum, or else not less.
+// NewRangeFrameCheck builds the condition that tests whether a row is within one bound of a RANGE frame. The
+// condition reads three columns: the ORDER BY value of the tested row, the ORDER BY value of the current row, and
+// the offset. The bound is the current value plus the offset, or minus the offset if subtract is true, computed in
+// the type value. The tested value must be <= the bound if less is true, and >= the bound otherwise.
 func NewWithin(column, offset, value datum.Type, subtract, less bool) (Expr, error) {
 	cast := func(i int, from, to datum.Type) (Expr, error) { return NewCast(NewColumn(i, from, ""), to) }
 	v, err := cast(0, column, value)
@@ -118,13 +119,14 @@ func NewWithin(column, offset, value datum.Type, subtract, less bool) (Expr, err
 	if err != nil || value != datum.Float8 && value != datum.Numeric {
 		return within, err
 	}
-	// A sum of infinities is no number, which is greater than all others: an infinite value is as near to its like as
-	// can be, and NaN is near to nothing but itself.
+	// Adding opposite infinities yields NaN, which sorts after all other values and would give the wrong result. An
+	// infinite value must be in range of the same infinity, and NaN must be in range only of NaN.
 	nan, err := Coerce(NewConst(datum.NewText("NaN"), datum.Unknown), value, Explicit)
 	if err != nil {
 		return nil, err
 	}
-	// less: within AND (v <> NaN OR current = NaN); else within OR (sum = NaN AND current <> NaN).
+	// If less, build: within AND (v <> NaN OR current = NaN). Otherwise build: within OR (sum = NaN AND current <>
+	// NaN).
 	x, is, other, inner, outer := v, "<>", "=", NewOr, NewAnd
 	if !less {
 		x, is, other, inner, outer = sum, "=", "<>", NewAnd, NewOr

@@ -8,24 +8,22 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// Work is counted in units of about a byte that is read, compared or made. What a
-// function spends depends on expressions and values alone, so that all replicas fail
-// alike where LimitWork bounds it.
+// Work is measured in units of about one byte read, compared or produced. The work that a function charges depends
+// only on the expression and the values, so all replicas hit a LimitWork budget at the same point.
 const (
-	// callWork is what a call costs that has nothing much to do.
+	// callWork is the fixed work charged for a function call.
 	callWork = 32
-	// lookWork is how much is done between two looks at Env.Interrupt: a fraction of
-	// a millisecond.
+	// workPerCheck is the work between two polls of Env.Interrupt. It takes a fraction of a millisecond.
 	lookWork = 64 << 10
-	// manyNodes is from where on the nodes of an expression count as work.
+	// manyNodes is the expression size from which the nodes themselves are charged as work.
 	manyNodes = 64
-	// smallValue is the size up to which a value is made without asking Env.Reserve.
+	// smallValue is the size in bytes up to which a value is allocated without calling Env.Reserve.
 	smallValue = 64 << 10
 )
 
-// LimitWork bounds what the evaluations to come may cost together, in units of
-// about a byte that is read or made; 0 ends the bound. Beyond it they fail with
-// 54000. A command, which nobody can cancel once it is logged, needs such a bound.
+// LimitWork sets a budget for the total work of all later evaluations, in units of about one byte read or produced.
+// A budget of 0 removes the limit. Evaluations that exceed the budget fail with 54000. Commands need a budget
+// because they cannot be cancelled once they are in the Raft log.
 func (e *Env) LimitWork(units int64) {
 	for i := range e.sets {
 		e.dropSet(&e.sets[i])
@@ -33,9 +31,9 @@ func (e *Env) LimitWork(units int64) {
 	e.limited, e.work, e.untilLook, e.looked, e.turn, e.sets = units > 0, units, 0, false, turns.Turn{}, nil
 }
 
-// Spend counts work that is about to be done. It fails where LimitWork does not allow
-// it, or with Interrupt's error; from then on it fails again and again, so that who
-// cannot return at once may go on to where he can.
+// Spend charges work that is about to be done. It fails if the LimitWork budget is exceeded or Interrupt returns an
+// error. After a failure, all later calls fail as well, so a caller that cannot return the error immediately may
+// ignore it and let a later call report it.
 func (e *Env) Spend(units int64) error {
 	if e.untilLook -= units; e.untilLook >= 0 {
 		return nil
@@ -43,7 +41,7 @@ func (e *Env) Spend(units int64) error {
 	return e.look()
 }
 
-// spendOn counts the work of a node with any number of arguments, which may be such that spend nothing themselves.
+// spendOn charges for a node that has any number of arguments, because the arguments may charge nothing themselves.
 func (e *Env) spendOn(x *extent) error {
 	if x.nodes < manyNodes {
 		return nil
@@ -51,23 +49,24 @@ func (e *Env) spendOn(x *extent) error {
 	return e.Spend(int64(x.nodes))
 }
 
-// Yield says that evaluation pauses: others need not wait for the end of its turn.
+// Yield ends the current time slice. Call it when evaluation pauses, so that other evaluations do not have to wait.
 func (e *Env) Yield() { e.Turns.Yield(&e.turn) }
 
-// look asks whether evaluation may go on, and for how long.
+// checkLimits checks the work budget, polls Interrupt and waits for a time slice if necessary. It then sets the
+// amount of work allowed before the next check.
 func (e *Env) look() error {
-	e.work += e.untilLook // what was spent beyond the last look's allowance
+	e.work += e.untilLook // deduct the work that exceeded the previous allowance
 	e.untilLook = 0
 	if e.limited && e.work < 0 {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "statement computes too much for one command").
-			WithHint("Let it change fewer rows at a time.")
+		return pgerror.New(pgerror.ProgramLimitExceeded, "statement exceeds the computation limit for a single command").
+			WithHint("Modify fewer rows per statement.")
 	}
 	if e.Interrupt != nil {
 		if err := e.Interrupt.Err(); err != nil {
 			return err
 		}
 	}
-	if e.looked { // most evaluations end before their second look, and need no clock
+	if e.looked { // most evaluations end before a second check and never read the clock
 		if err := e.Turns.Next(&e.turn); err != nil {
 			return err
 		}
@@ -81,7 +80,7 @@ func (e *Env) look() error {
 	return nil
 }
 
-// interrupted is Interrupt's error.
+// interrupted returns Interrupt's error, or nil if Interrupt is nil.
 func (e *Env) interrupted() error {
 	if e.Interrupt == nil {
 		return nil
@@ -89,15 +88,16 @@ func (e *Env) interrupted() error {
 	return e.Interrupt.Err()
 }
 
-// Stopper is Interrupt, for who has the Env as a datum.Meter and waits.
+// Stopper returns Interrupt. It lets code that has the Env only as a datum.Meter be interrupted while it waits.
 func (e *Env) Stopper() turns.Stopper { return e.Interrupt }
 
-// looker is a datum.Meter that only asks Interrupt: for work that is done once for a value, by whoever comes first.
+// interruptMeter is a datum.Meter that polls Interrupt but charges no work. It is for work that is done only once
+// per value, by whichever evaluation needs it first.
 type looker Env
 
 func (l *looker) Spend(int64) error { return (*Env)(l).interrupted() }
 
-// reserve asks for the memory of a value before it is made.
+// reserve reserves the memory for a value before it is allocated. Small values need no reservation.
 func (e *Env) reserve(bytes int64) error {
 	if bytes <= smallValue || e.Reserve == nil {
 		return nil
@@ -105,7 +105,8 @@ func (e *Env) reserve(bytes int64) error {
 	return e.Reserve(bytes)
 }
 
-// Copies is called before so many copies are made of values of so many bytes. It spends the work, and asks for the memory.
+// ChargeCopies charges the work and reserves the memory for n copies of the given size in bytes. Call it before
+// making the copies.
 func (e *Env) Copies(n, bytes int64) error {
 	if bytes <= smallValue {
 		return nil
@@ -116,8 +117,8 @@ func (e *Env) Copies(n, bytes int64) error {
 	return e.reserve(n * bytes)
 }
 
-// weight is about the size of a value, and for a long number about the time of a
-// multiplication.
+// weight returns the work charged for processing a value. This is roughly its size in bytes. For a large numeric it
+// is roughly the cost of a multiplication.
 func weight(d *datum.Datum) int64 {
 	switch d.Kind() {
 	case datum.KindText, datum.KindJSON, datum.KindJSONB, datum.KindEnum, datum.KindCIText:

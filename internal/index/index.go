@@ -1,11 +1,14 @@
-// Package index derives the entries that a table's local indexes have: those that live with the rows
-// that they are of. Partitions write them where they write objects, and planners look for them, so both
-// have to see the same bytes.
+// Package index computes the entries of local indexes, which are stored in the same partition as the rows that they
+// index. Partitions write the entries and planners compute the key ranges to look up, so both must produce the same
+// bytes.
 //
-// An entry is the index's keys, as parts of a key, and then the row's primary key; its value has the columns that the index
-// includes. Whoever finds one has
-// found a row that may match, and judges the row itself: keys are cut, and those that cannot be computed
-// are Unknown.
+// An entry's key consists of the encoded index keys followed by the row's primary key. Its value holds the INCLUDE
+// columns.
+//
+// Index entries are lossy: long keys are truncated, and keys that cannot be computed are stored as Unknown. An
+// entry therefore only identifies a candidate row, and the caller must recheck its condition on the row.
+//
+// Replicas run this code while they apply log entries, so its results must never change.
 package index
 
 import (
@@ -20,42 +23,45 @@ import (
 )
 
 const (
-	// MaxBytes is where the keys of an entry are cut.
+	// MaxBytes is the length at which the encoded keys of an index entry are truncated.
 	MaxBytes = 1024
-	// Unknown begins the entries of rows whose keys are not computed: those that fail, or cost too much.
-	// No other entry begins with it, or with anything above.
+	// Unknown is the first byte of an entry whose keys could not be computed, because evaluation failed or would be
+	// too expensive. All other entries start with a lower byte.
 	Unknown = 0xff
-	// MaxNodes bounds Index.Nodes of the indexes of a table together, whose entries are computed for each row in the log. Who
-	// defines one too many says that it is Costly.
+	// MaxNodes limits the sum of Index.Nodes over a table's indexes, because their entries are computed for every
+	// row while log entries are applied. An index that would exceed the limit is created with
+	// catalog.Index.TooCostly set.
 	MaxNodes = 512
-	// maxNumericBits bounds the numerics that are put into keys.
+	// maxNumericBits is the maximum size of a numeric's coefficient in an index key.
 	maxNumericBits = 4096
-	// maxDocument bounds the bytes of a jsonb in which a key is looked for, and stepNodes is what each step into it counts as.
+	// maxDocument is the maximum size in bytes of a jsonb value from which a key is extracted. stepNodes is the
+	// cost of each path step into it, in expression nodes.
 	maxDocument = 16 << 10
 	stepNodes   = 48
 )
 
-// Index computes the entries of one index. It is immutable.
+// Index computes the entries of one local index. It is immutable.
 type Index struct {
 	OID     object.OID
-	Columns datum.Columns // that it reads
+	Columns datum.Columns // columns that the index reads
 	include []int
-	Nodes   int // of its expressions
+	Nodes   int // cost of its expressions, in expression nodes
 	keys    []key
-	where   expr.Expr // nil: all rows
+	where   expr.Expr // predicate of a partial index; nil for a full index
 }
 
-// key is one key: an expression, or lower() or upper() of it; citext is in lower case. What letters these know differs between versions, so
-// they are computed of ASCII alone.
+// keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
+// in lower case. Unicode case mappings differ between versions, so only ASCII text is folded, and other text gets
+// an Unknown entry.
 type key struct {
 	expr.Expr
-	fold func(byte) byte // nil: it is the expression itself
-	in   *expr.Column    // the jsonb that it is a part of; nil as a rule
+	fold func(byte) byte // converts the case of a byte; nil for no conversion
+	in   *expr.Column    // jsonb column that the key is extracted from; usually nil
 }
 
-// New prepares an index; nil where it has no local entries: it is global alone; or its method
-// is another one; or its keys are of types without an order, or cost more than is known before, or too much. It is part of what logs
-// mean, as all of the package is.
+// New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if its
+// method is neither btree nor hash, if a key type has no order, or if the cost of its expressions is unbounded or
+// too high.
 func New(t *catalog.Table, x *catalog.Index) *Index {
 	if x.Global() && !x.Ordered || x.Costly || x.Method != "btree" && x.Method != "hash" {
 		return nil
@@ -92,12 +98,13 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 	return n
 }
 
-// ordered reports whether the values of a type have an order that keys have too.
+// ordered reports whether the key encoding of type t preserves the order of its values.
 func ordered(t datum.Type) bool {
 	return !t.Is(datum.JSON) && !t.Is(datum.JSONB) && !t.IsArray()
 }
 
-// computed prepares a key that is an expression; without one where what it costs has no known bound.
+// expressionKey prepares an index key that is an expression. The result has a nil Expr if the expression's cost has
+// no known bound.
 func (n *Index) computed(c *catalog.Condition) key {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {
@@ -122,8 +129,8 @@ func (n *Index) key(x expr.Expr, fold func(byte) byte) key {
 	return key{Expr: n.bounded(x), fold: fold}
 }
 
-// partOf tells the column of jsonb into which an expression goes by constant names and places (->, ->>, #>, #>>), and in how many
-// steps; none where it is another one.
+// jsonPathSteps matches an expression that extracts a value from a jsonb column by a constant path (->, ->>, #>,
+// #>>). It returns the column and the number of path steps, or nil and 0 for any other expression.
 func partOf(x expr.Expr) (document *expr.Column, steps int) {
 	for {
 		if c, ok := x.(*expr.Column); ok && c.Typ.Is(datum.JSONB) {
@@ -148,7 +155,7 @@ func partOf(x expr.Expr) (document *expr.Column, steps int) {
 	}
 }
 
-// bounded returns an expression if its cost has a bound that is known before.
+// bounded returns x and adds its cost to n.Nodes if that cost has a static bound. Otherwise it returns nil.
 func (n *Index) bounded(x expr.Expr) expr.Expr {
 	nodes, ok := expr.Bounded(x)
 	if !ok {
@@ -158,8 +165,8 @@ func (n *Index) bounded(x expr.Expr) expr.Expr {
 	return x
 }
 
-// Append appends the keys of the row in env. There is no entry where ok is false: the index is not about
-// the row.
+// Append appends the encoded index keys of the row in env. ok is false if the row has no entry because it does not
+// match the predicate of a partial index.
 func (n *Index) Append(dst []byte, env *expr.Env) (_ []byte, ok bool) {
 	if n.where != nil {
 		holds, _, err := expr.EvalBool(n.where, env)
@@ -187,8 +194,7 @@ func (n *Index) Append(dst []byte, env *expr.Env) (_ []byte, ok bool) {
 	return dst, true
 }
 
-// AppendIncluded appends the values of the columns that the index includes beside its keys; nothing where there are none,
-// or they take more than MaxBytes.
+// AppendIncluded appends the values of the INCLUDE columns. It appends nothing if they need more than MaxBytes.
 func (n *Index) AppendIncluded(dst []byte, env *expr.Env) []byte {
 	start := len(dst)
 	for _, c := range n.include {
@@ -199,7 +205,8 @@ func (n *Index) AppendIncluded(dst []byte, env *expr.Env) []byte {
 	return dst
 }
 
-// value computes what is put into a key, which may be cut; not known where it fails, or would cost too much.
+// value computes the key's value, which may be truncated. known is false if evaluation fails or would be too
+// expensive.
 func (k *key) value(env *expr.Env) (v datum.Datum, known bool) {
 	if k.in != nil && len(env.Row[k.in.Index].Text()) > maxDocument {
 		return v, false
@@ -238,7 +245,7 @@ func upper(c byte) byte {
 	return c
 }
 
-// cut leaves out what a key has no room for.
+// truncateValue shortens a text or bytea value to MaxBytes.
 func cut(v datum.Datum) datum.Datum {
 	switch v.Kind() {
 	case datum.KindText, datum.KindCIText:
@@ -253,7 +260,8 @@ func cut(v datum.Datum) datum.Datum {
 	return v
 }
 
-// Range is where the entries are whose keys, with the primary keys behind them, lie in [start, end).
+// Range converts the range [start, end) of untruncated entry keys into a range that contains the corresponding
+// stored entries, whose keys may be truncated.
 func Range(start, end string) (from, to string) {
 	if len(start) > MaxBytes {
 		start = start[:MaxBytes]

@@ -7,23 +7,23 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Rows makes rows of entries, so that nobody has to look at the objects: an entry has the values of the index's keys, and
-// the row's primary key, and those that the index includes. It belongs to one goroutine.
+// RowDecoder reconstructs rows from index entries, for index-only scans. An entry contains the index keys, the
+// primary key and the INCLUDE columns. A RowDecoder is not safe for concurrent use.
 type Rows struct {
 	keys, primary []part
-	included      []int // nil: none is needed
+	included      []int // INCLUDE columns; nil if none of them is needed
 	row           []datum.Datum
 	out           []byte
 }
 
-// part is a value in an entry.
+// entryField describes one value in the key of an index entry.
 type part struct {
 	typ    datum.Type
-	column int // -1: it is that of an expression
+	column int // -1 for an expression key
 }
 
-// NewRows prepares rows that have some columns of a table; nil where the entries of an index lack one, or have what is
-// only equal to its value, as 1.0 is to 1.00.
+// NewRowDecoder returns a decoder for the needed columns of t. It returns nil if the entries of x lack one of these
+// columns or do not preserve its exact value. For example, the numerics 1.0 and 1.00 have the same key.
 func NewRows(t *catalog.Table, x *catalog.Index, needed datum.Columns) *Rows {
 	if !Covers(t, x, needed) {
 		return nil
@@ -41,7 +41,7 @@ func NewRows(t *catalog.Table, x *catalog.Index, needed datum.Columns) *Rows {
 	return r
 }
 
-// Covers reports whether the entries of an index have the values of some columns.
+// Covers reports whether the entries of x contain the exact values of all needed columns.
 func Covers(t *catalog.Table, x *catalog.Index, needed datum.Columns) bool {
 	if needed == nil {
 		return false
@@ -58,23 +58,23 @@ func Covers(t *catalog.Table, x *catalog.Index, needed datum.Columns) bool {
 	return true
 }
 
-// Exact reports whether values of a type are in keys as they are.
+// Exact reports whether values of type t can be recovered exactly from their key encoding.
 func Exact(t datum.Type) bool {
 	switch t.Kind() {
 	case datum.KindBool, datum.KindInt, datum.KindText, datum.KindBytes, datum.KindUUID, datum.KindEnum,
 		datum.KindDate, datum.KindTime, datum.KindTimestamp, datum.KindTimestampTZ:
-		return !t.Is(datum.Char) // its last spaces are left out
+		return !t.Is(datum.Char) // the key omits trailing spaces
 	}
 	return false
 }
 
-// Row is the row of an entry, as datum.AppendRow has it, in memory of its own. Columns that nobody needs may be NULL. It is nil
-// where the entry does not have all.
+// Row returns the row for an index entry, encoded by datum.AppendRow in newly allocated memory. Columns that are
+// not needed may be NULL. Row returns nil if the entry is truncated or otherwise incomplete.
 func (r *Rows) Row(keys, primary, included []byte) []byte {
 	if len(keys) == 0 || len(keys) >= MaxBytes || keys[0] == Unknown || !r.decode(r.keys, keys) || !r.decode(r.primary, primary) {
 		return nil
 	}
-	for _, c := range r.included { // behind the keys: these may only be equal to the values
+	for _, c := range r.included { // after the keys, to overwrite their inexact values
 		var err error
 		if r.row[c], included, err = datum.DecodeDatum(included); err != nil {
 			return nil

@@ -1,36 +1,36 @@
-// Package jsonpath reads and writes the path language of SQL/JSON, as PostgreSQL has it.
+// Package jsonpath parses and prints the SQL/JSON path language, as implemented by PostgreSQL.
 //
 //	path, err := jsonpath.Parse(`$.items[*] ? (@.price > $limit)`)
 //	path.String() // $."items"[*]?(@."price" > $"limit")
 //
-// What a path finds in a value is for package expr.
+// Package expr evaluates paths.
 package jsonpath
 
-// Path is a parsed path.
+// Path is a parsed jsonpath expression.
 type Path struct {
-	// Strict says that a member that is missing, and its like, are errors.
+	// Strict selects strict mode, in which structural mismatches such as a missing member are errors.
 	Strict bool
 	Root   *Node
 }
 
-// Node is an item of a path. Next is applied to each value that it gives.
+// Node is one item of a path. The item in Next is applied to each value that this one produces.
 type Node struct {
 	Kind Kind
-	// Text is that of a string, number, variable, member, method or regular expression; Flags are those of the
-	// latter.
+	// Text holds the string, number, variable name, member name, method name or regular expression. Flags holds the
+	// flags of a regular expression.
 	Text, Flags string
-	// Args are operands: of an operator, a condition, or the bounds of subscripts, where pairs are ranges and the
-	// second of one index is nil.
+	// Args holds the operands of an operator or filter. For Subscripts it holds pairs of lower and upper bounds,
+	// and the upper bound of a single index is nil.
 	Args []*Node
-	// First and Last are the levels of Descend; Last is Endless without a bound.
+	// First and Last are the range of nesting levels for Descend. Last is Unbounded if there is no upper limit.
 	First, Last int
 	Next        *Node
 }
 
-// Endless is the last level of .**.
+// Unbounded is the level "last" in the .** accessor.
 const Endless = 1<<31 - 1
 
-// Kind says what a Node is.
+// NodeKind identifies the type of a Node.
 type Kind uint8
 
 const (
@@ -42,7 +42,7 @@ const (
 	Variable   // $name
 	Root       // $
 	Current    // @
-	Last       // the last subscript
+	Last       // the keyword last in a subscript
 	Member     // .name
 	Members    // .*
 	Descend    // .**
@@ -72,14 +72,14 @@ const (
 	Minus
 )
 
-// operators are spelled so; others have no operator.
+// operators maps each operator kind to its spelling.
 var operators = map[Kind]string{Or: "||", And: "&&", Equal: "==", NotEqual: "!=", Less: "<", Greater: ">", LessEqual: "<=",
 	GreaterEqual: ">=", Add: "+", Subtract: "-", Multiply: "*", Divide: "/", Modulo: "%", Plus: "+", Minus: "-", StartsWith: "starts with"}
 
-// Operator is how an operator is written.
+// Operator returns the spelling of an operator, or "" if k is not an operator.
 func (k Kind) Operator() string { return operators[k] }
 
-// priority is that of an operator: a higher one binds closer.
+// precedence returns the precedence of an operator. A higher one binds more tightly.
 func (k Kind) priority() int {
 	switch k {
 	case Or:

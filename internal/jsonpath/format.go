@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// String writes the path as PostgreSQL does.
+// String formats the path as PostgreSQL does.
 func (p *Path) String() string {
 	var b strings.Builder
 	if p.Strict {
@@ -44,8 +44,8 @@ func number(s string) string {
 	return d.Text('f')
 }
 
-// write writes a node and what is applied to it. inside says that it is applied to another one, and enclosed that an
-// operator needs parentheses.
+// write prints n and the accessors that follow it. inside means that n follows another node. enclosed means that an
+// operator must be parenthesized.
 func write(b *strings.Builder, n *Node, inside, enclosed bool) {
 	operand := func(x *Node) { write(b, x, false, x.Kind.priority() <= n.Kind.priority()) }
 	if op := n.Kind.Operator(); op != "" || n.Kind == LikeRegex {

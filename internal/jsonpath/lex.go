@@ -8,21 +8,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// token is a piece of a path: kind is 's' for a string, 'v' for a variable, 'n' for a number, 'w' for a word, 0 for the
-// end, and 'o' for all else, whose text is as written.
+// token is a lexical token of a path. kind is 's' for a string, 'v' for a variable, 'n' for a number, 'w' for a
+// word, 'o' for an operator or punctuation, and 0 at the end of the input.
 type token struct {
 	kind byte
 	text string
-	at   int // where it begins
+	at   int // start offset in the source
 }
 
 type lexer struct {
 	src string
 	pos int
 	tok token
-	// behind is the end of the last token.
+	// prevEnd is the end offset of the previous token.
 	behind int
-	// tokens and digits count what was read.
+	// tokens and digits are running totals, checked against maxTokens and maxDigits.
 	tokens, digits int
 }
 
@@ -33,14 +33,14 @@ func (l *lexer) wrong(why string) error {
 	return pgerror.New(pgerror.SyntaxError, "%s at or near \"%s\" of jsonpath input", why, l.src[l.tok.at:min(max(l.pos, l.tok.at+1), len(l.src))])
 }
 
-// special are characters that end a word.
+// special lists the characters that end an unquoted word.
 const special = "?%$.[]{}()|&!=<>@#,*:-+/\\\" \t\n\r\f"
 
-// next reads a token.
+// next reads the next token into l.tok.
 func (l *lexer) next() error {
 	l.behind = l.pos
 	if l.tokens++; l.tokens > maxTokens {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a path can have %d tokens", maxTokens)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "jsonpath cannot have more than %d tokens", maxTokens)
 	}
 	for {
 		rest := strings.TrimLeft(l.src[l.pos:], " \t\n\r\f")
@@ -113,12 +113,12 @@ func (l *lexer) number() error {
 			return l.wrong("trailing junk after numeric literal")
 		}
 		n = e + digits(rest[e:])
-		if exponent, err := strconv.Atoi(rest[e:n]); err == nil && exponent <= maxDigits { // others are written as they are
+		if exponent, err := strconv.Atoi(rest[e:n]); err == nil && exponent <= maxDigits { // a larger exponent is printed without being expanded
 			l.digits += exponent
 		}
 	}
 	if l.digits += n; l.digits > maxDigits {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the numbers of a path can have %d digits", maxDigits)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "numbers in a jsonpath cannot have more than %d digits in total", maxDigits)
 	}
 	l.tok.kind, l.tok.text = 'n', rest[:n]
 	l.pos += n
@@ -129,7 +129,7 @@ func (l *lexer) number() error {
 	return nil
 }
 
-// word reads a word, or what is in quotes, with its escapes.
+// word reads a bare word or a quoted string, and decodes its escapes.
 func (l *lexer) word(quoted bool) error {
 	if quoted {
 		l.pos++
@@ -163,7 +163,7 @@ func (l *lexer) word(quoted bool) error {
 	return nil
 }
 
-// escape reads a backslash and what follows.
+// escape decodes a backslash escape.
 func (l *lexer) escape(b *strings.Builder) error {
 	if l.pos+1 >= len(l.src) {
 		l.pos = len(l.src)
@@ -187,7 +187,7 @@ func (l *lexer) escape(b *strings.Builder) error {
 	return nil
 }
 
-// character reads the number of a character, and of the second half of a pair.
+// character decodes the hex digits of a \x or \u escape, including the second half of a surrogate pair.
 func (l *lexer) character(b *strings.Builder, width int, wrong string) error {
 	read := func() (rune, bool) {
 		rest, n := l.src[l.pos:], width

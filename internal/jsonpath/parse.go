@@ -9,28 +9,29 @@ import (
 	"github.com/ssmr/ssmr/internal/regex"
 )
 
-// maxDepth bounds how deep a path can be nested.
+// maxDepth limits the nesting of a path.
 const maxDepth = 500
 
-// Nothing interrupts who reads or writes a path. So these bound its bytes, its tokens, and the digits of its numbers together, as they are
-// written without exponents.
+// Parsing and printing a path cannot be canceled, so its size is limited. The limits apply to its bytes, its
+// tokens, and the total digits of its numbers with exponents expanded.
 const maxLength, maxTokens, maxDigits = 256 << 10, 16 << 10, 32 << 10
 
-// maxRegexes bounds the regular expressions of a path together, in bytes and instructions, and regexCost more for each.
+// maxRegexes limits the total cost of a path's regular expressions. Each one costs its length in bytes, plus its
+// number of instructions, plus regexCost.
 const maxRegexes, regexCost = 32 << 10, 32
 
 type parser struct {
 	lexer
 	depth      int
-	filters    int // that are open: @ has a meaning in them
-	subscripts int // that are open: last has a meaning in them
-	regexes    int // see maxRegexes
+	filters    int // number of enclosing filters; @ is valid only inside one
+	subscripts int // number of enclosing subscripts; last is valid only inside one
+	regexes    int // total cost so far; see maxRegexes
 }
 
-// Parse reads a path. What is wrong is 42601, or 22P02.
+// Parse parses a jsonpath expression. Invalid input is a 42601 or 22P02 error.
 func Parse(text string) (*Path, error) {
 	if len(text) > maxLength {
-		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "a path can have %d bytes", maxLength)
+		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "jsonpath cannot be longer than %d bytes", maxLength)
 	}
 	if !utf8.ValidString(text) || strings.IndexByte(text, 0) >= 0 {
 		return nil, pgerror.New("22021", "invalid byte sequence for encoding \"UTF8\"")
@@ -62,7 +63,7 @@ func (p *parser) isWord(word string) bool {
 
 func (p *parser) is(op string) bool { return p.tok.kind == 'o' && p.tok.text == op }
 
-// take goes over an operator, which has to be there.
+// expect consumes the operator op, or returns a syntax error if it does not come next.
 func (p *parser) take(op string) error {
 	if !p.is(op) {
 		return p.wrong("syntax error")
@@ -77,7 +78,8 @@ func (p *parser) takeWord(word string) error {
 	return p.next()
 }
 
-// predicate reports whether a node is true or false, and not a value: where the one stands the other cannot.
+// isPredicate reports whether n is a predicate, as opposed to a value expression. The grammar does not allow one in
+// place of the other.
 func predicate(n *Node) bool {
 	switch n.Kind {
 	case Or, And, Not, Exists, IsUnknown, StartsWith, LikeRegex, Equal, NotEqual, Less, Greater, LessEqual, GreaterEqual:
@@ -101,7 +103,7 @@ func (p *parser) or() (*Node, error) {
 	})
 }
 
-// chain reads operands with operators of one priority between them.
+// chain parses a left-associative sequence of operands and operators of equal precedence.
 func (p *parser) chain(ops map[string]Kind, predicates bool, operand func() (*Node, error)) (*Node, error) {
 	left, err := operand()
 	for err == nil && p.tok.kind == 'o' {
@@ -174,7 +176,7 @@ func (p *parser) comparison() (*Node, error) {
 	return n, err
 }
 
-// pattern reads the regular expression behind like_regex, and its flags.
+// pattern parses the regular expression and optional flags after like_regex.
 func (p *parser) pattern(n *Node) error {
 	if err := p.next(); err != nil {
 		return err
@@ -199,7 +201,7 @@ func (p *parser) pattern(n *Node) error {
 					WithDetail("Unrecognized flag character \"%c\" in LIKE_REGEX predicate.", c)
 			}
 		}
-		for _, c := range "ismxq" { // in this order, each once
+		for _, c := range "ismxq" { // normalize the order and drop duplicates
 			if strings.ContainsRune(p.tok.text, c) {
 				n.Flags += string(c)
 			}
@@ -217,12 +219,12 @@ func (p *parser) pattern(n *Node) error {
 		return err
 	}
 	if p.regexes += regexCost + len(n.Text) + re.Size(); p.regexes > maxRegexes {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the regular expressions of a path are too complex")
+		return pgerror.New(pgerror.ProgramLimitExceeded, "regular expressions in a jsonpath are too complex")
 	}
 	return nil
 }
 
-// RegexFlags are those of XQuery as package regex has them.
+// RegexFlags translates XQuery regular expression flags to the option letters of package regex.
 func RegexFlags(flags string) (string, error) {
 	if strings.Contains(flags, "x") && !strings.Contains(flags, "q") {
 		return "", pgerror.NotSupported("XQuery \"x\" flag (expanded regular expressions)")
@@ -264,7 +266,7 @@ func (p *parser) signed() (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.Kind == Number && n.Next == nil { // a number below zero
+	if n.Kind == Number && n.Next == nil { // fold the sign into the literal
 		if kind == Minus {
 			n.Text = strings.TrimPrefix("-"+n.Text, "--")
 		}
@@ -273,7 +275,7 @@ func (p *parser) signed() (*Node, error) {
 	return &Node{Kind: kind, Args: []*Node{n}}, p.both(n, nil, false)
 }
 
-// primary reads a value with what is applied to it.
+// primary parses a primary expression and its accessors.
 func (p *parser) primary() (*Node, error) {
 	if p.depth++; p.depth > maxDepth {
 		return nil, pgerror.New("54001", "jsonpath is too complex")
@@ -356,7 +358,7 @@ func (p *parser) parentheses() (*Node, error) {
 	return n, p.accessors(end)
 }
 
-// accessors reads what is applied to a node.
+// accessors parses the accessors and filters that follow n, and links them through Next.
 func (p *parser) accessors(n *Node) error {
 	for {
 		var next *Node
@@ -397,7 +399,7 @@ func (p *parser) filter() (*Node, error) {
 	return &Node{Kind: Filter, Args: []*Node{n}}, err
 }
 
-// methods are those that values have.
+// methods lists the supported item methods, separated by spaces.
 const methods = " type size abs floor ceiling double datetime keyvalue "
 
 func (p *parser) member() (*Node, error) {
@@ -435,7 +437,7 @@ func (p *parser) member() (*Node, error) {
 	return n, p.take(")")
 }
 
-// descend reads the levels of .**.
+// descend parses the .** accessor and its optional range of levels.
 func (p *parser) descend() (*Node, error) {
 	n := &Node{Kind: Descend, Last: Endless}
 	if err := p.next(); err != nil || !p.is("{") {

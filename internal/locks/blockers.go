@@ -7,15 +7,16 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// blocker is what keeps a request from being granted.
+// blocker is a lock holder or an earlier waiter that prevents a request from being granted.
 type blocker struct {
-	by      *owner   // who holds a lock; nil: a command that is under way
-	waiting *Request // or who waits before it
+	by      *owner   // the holding transaction; nil for a command in flight or a waiter
+	waiting *Request // the earlier waiter; nil for a holder
 }
 
-// conflict reports whether two who are not the same cannot have something at once.
+// conflict reports whether a's request in mode am conflicts with b's lock in mode bm. An owner does not conflict
+// with itself or with an owner that has been released.
 func conflict(a *owner, am command.RowLock, b *owner, bm command.RowLock) bool {
-	return a != b && am.Conflicts(bm) && (b == nil || !b.gone) // commands have the same owner: none
+	return a != b && am.Conflicts(bm) && (b == nil || !b.gone) // all commands have the same nil owner
 }
 
 func (t *Table) blocked(r *Request) (blocked bool) {
@@ -29,14 +30,15 @@ func (t *Table) blocked(r *Request) (blocked bool) {
 	return blocked
 }
 
-// blockers calls each for all that is in the way of a request, until it returns false.
+// blockers calls each for every blocker of r, until each returns false.
 func (t *Table) blockers(r *Request, each func(blocker) bool) {
 	if t.holders(r, each) && !r.overtakes {
 		t.before(r, each)
 	}
 }
 
-// holders calls each for what is held.
+// holders calls each for every held lock that conflicts with r. If each returns false, holders stops and returns
+// false.
 func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 	for _, id := range r.IDs {
 		table := t.tables[id.Table()]
@@ -60,7 +62,7 @@ func (t *Table) holders(r *Request, each func(blocker) bool) bool {
 	return true
 }
 
-// holders calls each for what is held in a request's ranges.
+// holders calls each for every conflicting lock on this table within r's key ranges.
 func (l *tableLocks) holders(r *Request, each func(blocker) bool) bool {
 	for id, o := range l.objects {
 		if r.covers(id) && !o.holders(r, each) {
@@ -92,8 +94,8 @@ func (l *objectLock) holders(r *Request, each func(blocker) bool) bool {
 	return true
 }
 
-// before calls each for those who wait, have asked earlier, do not stand aside, and wait neither for
-// the request's own transaction nor for the end of a Drain.
+// earlierWaiters calls each for the conflicting requests that were queued before r. It skips those that are
+// yielding, that wait for r's own transaction, or that wait for a Drain to end.
 func (t *Table) before(r *Request, each func(blocker) bool) {
 	ask := func(w *Request) (going bool) {
 		return w.aside || !conflict(r.by, r.Mode, w.by, w.Mode) || t.shutOut(w) || t.waitsFor(w, r.by) || each(blocker{waiting: w})
@@ -128,7 +130,7 @@ func (t *Table) before(r *Request, each func(blocker) bool) {
 	}
 }
 
-// waitsFor reports whether a request waits for what a transaction holds.
+// waitsFor reports whether the request w conflicts with a lock that o holds.
 func (t *Table) waitsFor(w *Request, o *owner) (waits bool) {
 	if o == nil || !o.holds() {
 		return false
@@ -140,10 +142,10 @@ func (t *Table) waitsFor(w *Request, o *owner) (waits bool) {
 	return waits
 }
 
-// covers reports whether an object is in the request's ranges.
+// covers reports whether id lies in one of the request's key ranges.
 func (r *Request) covers(id object.ID) bool { return r.ranges.Has(id) }
 
-// crosses reports whether ranges of two requests overlap.
+// rangesOverlap reports whether any key ranges of the two requests overlap.
 func (r *Request) crosses(o *Request) bool {
 	if len(r.ranges) > len(o.ranges) {
 		r, o = o, r
@@ -151,7 +153,7 @@ func (r *Request) crosses(o *Request) bool {
 	return slices.ContainsFunc(r.ranges, o.ranges.Overlaps)
 }
 
-// meets reports whether something that a request names is in another's ranges.
+// overlapsByRange reports whether an object or key range of either request overlaps a key range of the other.
 func (r *Request) meets(o *Request) bool {
 	for _, id := range r.IDs {
 		if o.covers(id) {

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// BeginCommit reports whether the request's Owner has the locks that Grant names. If so
-// Abandon leaves them alone until EndCommit, and Seize for good.
+// BeginCommit reports whether r.Owner still holds the locks that r.Grant identifies. If it does, Abandon will not
+// release them before EndCommit, and Seize will never remove them.
 func (t *Table) BeginCommit(r *Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -21,15 +21,16 @@ func (t *Table) BeginCommit(r *Request) bool {
 	return true
 }
 
-// EndCommit is called after BeginCommit was true.
+// EndCommit must be called after each BeginCommit that returned true.
 func (t *Table) EndCommit(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.commitOf.commits--
 }
 
-// Abandon is Release of a transaction whose session seems to be gone; false where it may still be committed. Of one for
-// which BeginCommit was called, or that was inherited, undecided is asked about that. It must not use the table.
+// Abandon releases the locks of a transaction whose session appears to be gone. If the transaction may still
+// commit, Abandon keeps them and returns false. To find that out for a transaction that has called BeginCommit or
+// was inherited, it calls undecided, which must not use the table.
 func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,7 +42,8 @@ func (t *Table) Abandon(id object.TransactionID, undecided func() bool) bool {
 	return true
 }
 
-// Inherit grants requests for what transactions that are being committed had locked at an earlier leader, whoever else has it.
+// Inherit restores the locks that committing transactions held under an earlier leader. It grants the requests even
+// if they conflict with existing locks.
 func (t *Table) Inherit(requests []*Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,13 +59,15 @@ func (t *Table) inherit(requests []*Request) {
 	}
 }
 
-// What HeldBy lists one by one: so many objects and ranges, whose ids have so many bytes.
+// Limits on the locks that HeldBy lists individually: the number of objects and ranges, and the total size of their
+// IDs.
 const (
 	maxListed      = 1 << 10
 	maxListedBytes = 32 << 10
 )
 
-// HeldBy returns what a transaction has locked. Where that is much, it returns the whole tables in the strongest mode.
+// HeldBy returns the locks that a transaction holds. If there are too many to list, it returns locks on the whole
+// affected tables in the strongest mode.
 func (t *Table) HeldBy(id object.TransactionID) []command.RowLocks {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,7 +117,7 @@ func (o *owner) holdsLittle() bool {
 	return bytes <= maxListedBytes
 }
 
-// tableSpans are those of the tables in which it has locks.
+// tableSpans returns the whole key range of each table in which o holds a lock.
 func (o *owner) tableSpans() (spans []command.Span) {
 	seen := make(map[object.TableID]bool)
 	add := func(table object.TableID) {

@@ -7,24 +7,24 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Wait is one transaction that waits for another.
+// Wait records that one transaction waits for another.
 type Wait struct {
 	Waiter object.TransactionID
-	Mode   command.RowLock // that it wants
+	Mode   command.RowLock // the mode that Waiter requested
 	For    object.TransactionID
 }
 
-// edge is a step on the way from a request over others back to its transaction: from waits
-// for a lock of by, or behind somebody who waits.
+// waitEdge is an edge in the wait-for graph. The request from waits either for a lock held by the transaction by,
+// whose own request to is waiting, or directly behind to in a queue.
 type edge struct {
 	from *Request
-	by   *owner // nil: it waits behind to
+	by   *owner // nil if the edge is only due to queue order
 	to   *Request
 }
 
-// Deadlock looks whether a request that waits does so for itself. One that only waits behind
-// others in the circle goes before them; where that ends it, nobody is harmed. Otherwise
-// the request is taken back, and the circle is the result.
+// DetectDeadlock checks whether the waiting request r is part of a wait cycle. It first tries to break the cycle by
+// letting a request skip ahead of earlier waiters. If that is impossible, it cancels r and returns the cycle.
+// Otherwise it returns nil.
 func (t *Table) Deadlock(r *Request) []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -46,8 +46,8 @@ func (t *Table) Deadlock(r *Request) []Wait {
 	return nil
 }
 
-// passBy lets the first in a circle that waits behind another who waits go before; false
-// where there is none.
+// breakCycleByReordering finds the first request in the cycle that only waits behind another waiter, and lets it
+// skip the queue. It returns false if there is no such request.
 func (t *Table) passBy(circle []edge) bool {
 	for _, e := range circle {
 		if e.by != nil {
@@ -64,7 +64,7 @@ func (t *Table) passBy(circle []edge) bool {
 	return false
 }
 
-// circle returns the way from a request back to it; nil where there is none.
+// findCycle returns a path in the wait-for graph from r back to r, or nil if there is none.
 func (t *Table) circle(r *Request) []edge {
 	seen := make(map[*Request]bool)
 	var way []edge
@@ -103,7 +103,8 @@ func (t *Table) circle(r *Request) []edge {
 	return way
 }
 
-// Waits lists which transactions wait for which, over those who only wait too.
+// Waits returns the edges of the wait-for graph between transactions. It includes waits behind transactions that
+// are themselves only queued.
 func (t *Table) Waits() []Wait {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,8 +120,8 @@ func (t *Table) Waits() []Wait {
 	return out
 }
 
-// maxWaitsFor bounds those that are listed for a request. Who holds something comes first. Those who only wait
-// for the same do so for the same transactions.
+// maxWaitsFor limits the number of blocking transactions that are listed for one request. Holders are listed first.
+// Omitting queued waiters loses little, because waiters for the same object wait for the same holders.
 const maxWaitsFor = 64
 
 // waitsOf lists the transactions that a request waits for.
@@ -149,17 +150,17 @@ func (t *Table) waitsOf(r *Request) (out []object.TransactionID) {
 	return out
 }
 
-// Held is a lock, or somebody who waits for one.
+// LockInfo describes a lock that is held or waited for.
 type Held struct {
-	Owner     object.TransactionID // zero: a command, which waits
+	Owner     object.TransactionID // zero for a waiting command
 	Partition object.PartitionID
-	ID        object.ID    // empty: a range
-	Span      command.Span // where ID is empty
+	ID        object.ID    // empty for a range lock
+	Span      command.Span // only set if ID is empty
 	Mode      command.RowLock
 	Waiting   bool
 }
 
-// List lists up to limit locks of transactions, and who waits.
+// List returns the waiting requests and the locks that transactions hold, up to limit elements in total.
 func (t *Table) List(limit int) []Held {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -200,14 +201,14 @@ func (t *Table) List(limit int) []Held {
 	return out
 }
 
-// Owner is a transaction that holds something, or waits.
+// OwnerInfo describes a transaction that holds or waits for locks.
 type Owner struct {
 	ID      object.TransactionID
-	Waiting bool // for something of the partition that was asked about
+	Waiting bool // it waits for a lock in the partition passed to Owners
 }
 
-// Owners lists those transactions that hold something or wait which have asked for locks in a partition. However
-// many locks one has, it hides no other.
+// Owners returns the transactions that currently hold or wait for locks and that have requested a lock in the given
+// partition. Unlike List, it has no limit, so a transaction with many locks cannot crowd out the others.
 func (t *Table) Owners(in object.PartitionID) []Owner {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package locks is a lock table: who has locked which objects, and who waits for them. It
-// is plain data in the memory of a leader, guarded by one mutex.
+// Package locks implements the row lock table of a Raft group's leader. It records which transactions hold or wait
+// for locks on objects and key ranges. The table exists only in memory and is guarded by one mutex.
 //
 //	r := &locks.Request{Owner: transaction, Mode: command.ForUpdate, IDs: ids}
 //	if !table.Acquire(r) {
@@ -7,14 +7,14 @@
 //	}
 //	table.Release(transaction)
 //
-// Transactions keep locks until Release. Commands, which have no owner, keep them from just
-// before they are proposed until they are applied (Done). They never get in each other's way:
-// only transactions and commands do.
+// Transactions hold their locks until Release. A request without an Owner is for a single command, which holds its
+// locks from just before it is proposed until it is applied (Done). Commands conflict with transactions, but never
+// with other commands.
 //
-// A request is granted as a whole, or waits and holds nothing. Who waits for an object
-// comes after all who have asked for it before; but a transaction does not wait behind
-// somebody who waits for it.
+// A request is either granted completely or waits without holding anything. Waiters for an object are served in
+// order of arrival, except that a transaction does not queue behind a request that is waiting for that transaction.
 //
-// A transaction whose commit relies on its locks (BeginCommit) loses them only by Release, by Abandon once
-// that is decided, or with the term; HeldBy lists them for the next leader, which inherits them.
+// Once a commit depends on a transaction's locks (BeginCommit), only three things release them: Release, Abandon
+// after the outcome is decided, and a change of the Raft term. HeldBy lists the locks so that the next leader can
+// inherit them.
 package locks

@@ -7,9 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Drain has transactions that hold nothing wait for their first lock, until Resume: so there comes
-// a moment at which nobody holds any. Then the channel is closed. (Who does
-// not wait for others' locks asks for none first, which is granted at the end of a Drain.)
+// Drain makes transactions that hold no lock yet wait until Resume, so that eventually no transaction holds any.
+// The returned channel is closed at that point. Try ignores a drain, so its callers first Acquire an empty request,
+// which is granted when the drain ends.
 func (t *Table) Drain() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -27,7 +27,8 @@ func (t *Table) Resume() {
 	t.wake(nil, true)
 }
 
-// noteDrained is called where a transaction has given something up.
+// noteDrained closes the channel of Drain if no transaction holds a lock. It is called whenever a transaction
+// releases locks.
 func (t *Table) noteDrained() {
 	if t.drained == nil {
 		return
@@ -41,12 +42,12 @@ func (t *Table) noteDrained() {
 	t.drained = nil
 }
 
-// shutOut reports whether a request has to wait for the end of a Drain.
+// blockedByDrain reports whether r must wait until the current Drain ends.
 func (t *Table) shutOut(r *Request) bool { return t.draining && r.by != nil && !r.by.holds() }
 
-// Seize grants a command its objects at once, whether it waits for them or was not asked for yet.
-// Transactions that have locked them lose these locks; a grant of theirs stands no more. Those that
-// are being committed keep the locks, which they may have relied on already.
+// Seize grants a command's request immediately, whether it is new or already waiting. Transactions lose their
+// conflicting locks on the objects, and their lock grants become invalid. A committing transaction keeps the locks
+// themselves, because its commit may already depend on them.
 func (t *Table) Seize(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,7 +85,7 @@ func (t *Table) Seize(r *Request) {
 	t.grant(r)
 }
 
-// lockedIn lists the objects in spans that somebody has locked.
+// lockedIn returns the objects within spans that have an entry in the lock table.
 func (t *Table) lockedIn(spans []command.Span) (ids []object.ID) {
 	r := &Request{Spans: spans, ranges: command.NewSpanSet(spans)}
 	for _, id := range r.tables() {

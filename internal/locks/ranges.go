@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// tables are those that a request asks for ranges of.
+// tables returns the tables in which the request has key ranges.
 func (r *Request) tables() (list []object.TableID) {
 	for _, s := range r.Spans {
 		if table := s.Start.Table(); !slices.Contains(list, table) {
@@ -16,8 +16,8 @@ func (r *Request) tables() (list []object.TableID) {
 	return list
 }
 
-// grantRanges notes a request for ranges. What a transaction has already is not noted again: it may ask for
-// the same as often as it likes.
+// grantRanges records the range locks of r. It skips a request that repeats range locks that the transaction
+// already holds, so repeated requests use no extra memory.
 func (t *Table) grantRanges(r *Request) {
 	if r.by != nil && slices.ContainsFunc(t.table(r.Spans[0].Start.Table()).ranges, func(o *Request) bool {
 		return o.by == r.by && o.Partition == r.Partition && o.Mode.And(r.Mode) == o.Mode && slices.Equal(o.Spans, r.Spans)
@@ -33,7 +33,7 @@ func (t *Table) grantRanges(r *Request) {
 	}
 }
 
-// dropRanges takes a request for ranges back.
+// dropRanges removes the range locks of r.
 func (t *Table) dropRanges(r *Request) {
 	for _, table := range r.tables() {
 		if l := t.tables[table]; l != nil {

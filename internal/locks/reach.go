@@ -6,9 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// mayCircle reports whether a request may wait for itself. It looks at each object once, whatever the modes are;
-// circle finds out. That looks at each pair of those who wait for the same object, and mostly many wait there
-// without harm.
+// mayHaveCycle is a cheap, conservative test of whether r can be part of a wait cycle. It visits each object once
+// and ignores lock modes. The exact test, findCycle, examines every pair of waiters for an object, which is
+// wasteful in the common case of a long queue without a deadlock.
 func (t *Table) mayCircle(r *Request) bool {
 	if len(r.Spans) > 0 {
 		return true
@@ -25,14 +25,15 @@ func (t *Table) mayCircle(r *Request) bool {
 	return false
 }
 
-// search goes from a request to all that it may wait for.
+// cycleSearch holds the state of mayHaveCycle while it visits the requests that the start request may be waiting
+// for.
 type search struct {
 	table    *Table
 	of       *Request
-	objects  map[object.ID]bool // visited; true: the request's transaction has it
+	objects  map[object.ID]bool // visited objects; true if start's transaction holds a lock on it
 	owners   map[*owner]bool
 	requests map[*Request]bool
-	next     []*Request // of requests, to be visited
+	next     []*Request // requests that remain to be visited
 }
 
 func (s *search) add(q *Request) {
@@ -42,7 +43,7 @@ func (s *search) add(q *Request) {
 	}
 }
 
-// holder adds what a transaction waits for that has something.
+// holder adds the waiting requests of the lock holder o to the search.
 func (s *search) holder(o *owner) {
 	if o != nil && !s.owners[o] {
 		s.owners[o] = true
@@ -52,11 +53,10 @@ func (s *search) holder(o *owner) {
 	}
 }
 
-// visit looks at an object that a request waits for. It reports whether that may be for the request which the
-// search is about.
+// visit examines an object that q waits for. It reports whether that wait may lead back to the start request.
 func (s *search) visit(q *Request, id object.ID) bool {
 	if q.ticket > s.of.ticket && slices.Contains(s.of.IDs, id) {
-		return true // it waits behind that
+		return true // q is queued behind the start request
 	}
 	had, visited := s.objects[id]
 	if visited {
@@ -75,7 +75,7 @@ func (s *search) visit(q *Request, id object.ID) bool {
 		}
 	}
 	s.objects[id] = had
-	for _, w := range l.waiting { // those who wait for this alone wait for nothing else
+	for _, w := range l.waiting { // a waiter for only this object leads nowhere new
 		if len(w.IDs) > 1 && (q != s.of || w.ticket < q.ticket) {
 			s.add(w)
 		}
@@ -85,5 +85,5 @@ func (s *search) visit(q *Request, id object.ID) bool {
 			s.add(w)
 		}
 	}
-	return had && (q != s.of || l.waiting[0] != q) // others may wait behind those who wait for what it has
+	return had && (q != s.of || l.waiting[0] != q) // if start's transaction holds the object, an earlier waiter may be waiting for it
 }

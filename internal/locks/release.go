@@ -7,14 +7,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Release gives up all that a transaction holds, or waits for.
+// Release releases all locks of a transaction and cancels its waiting requests.
 func (t *Table) Release(id object.TransactionID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.release(t.owners[id])
 }
 
-// pieceObjects is how many objects are given up at once. Others get their turn in between.
+// releaseBatchSize is the number of object locks that are released while holding the mutex once. Other callers can
+// use the table between batches.
 const pieceObjects = 512
 
 func (t *Table) release(o *owner) {
@@ -22,7 +23,7 @@ func (t *Table) release(o *owner) {
 		return
 	}
 	t.tickets++
-	o.number = t.tickets // from now on a grant of its stands no more
+	o.number = t.tickets // invalidates the transaction's lock grant
 	o.gone = true
 	delete(t.owners, o.id)
 	for len(o.waiting) > 0 {
@@ -41,7 +42,8 @@ func (t *Table) release(o *owner) {
 	t.wake(o.objects, len(o.ranges) > 0)
 }
 
-// dropRest takes the locks of an owner that is gone off its objects. They are in nobody's way, so nobody waits for it.
+// dropInBatches removes the object locks of an already released owner, in the background. These locks no longer
+// conflict with anything, so no waiter needs to be woken.
 func (t *Table) dropRest(o *owner, term uint64) {
 	for more := true; more; {
 		leave := t.queue(pieceObjects)
@@ -56,7 +58,7 @@ func (t *Table) dropRest(o *owner, term uint64) {
 	}
 }
 
-// drop takes an owner's locks off objects.
+// drop removes o's locks on the given objects.
 func (t *Table) drop(o *owner, ids []object.ID) {
 	for _, id := range ids {
 		if l := t.object(id); l != nil {
@@ -66,7 +68,8 @@ func (t *Table) drop(o *owner, ids []object.ID) {
 	}
 }
 
-// lose takes objects out of the owner's list. Mostly they are the last ones before end. It returns where the first was.
+// removeObjects removes ids from o.objects. It searches backwards from index end, because they are usually just
+// before it. It returns the index of the first removed element.
 func (o *owner) lose(ids []object.ID, end int) (first int) {
 	gone := make(map[object.ID]bool, len(ids))
 	for _, id := range ids {
@@ -87,9 +90,9 @@ func (o *owner) lose(ids []object.ID, end int) (first int) {
 	return first
 }
 
-// ReleaseObjects gives up some objects that a transaction has locked.
+// ReleaseObjects releases a transaction's locks on the given objects.
 func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
-	end := math.MaxInt // a piece is looked for before the last one, so that the list is searched once
+	end := math.MaxInt // each batch resumes where the previous one stopped, so the list is scanned once
 	for len(ids) > pieceObjects {
 		first := len(ids) - pieceObjects
 		end = t.releaseObjects(id, ids[first:], end)

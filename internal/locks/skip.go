@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// SkipHeld grants a command at once, without the objects and ranges in which transactions have locks: these are taken out of the request,
-// which must not be waiting. The transactions count as slow from then on.
+// SkipHeld grants a command's request immediately, after removing from it the objects and ranges that transactions
+// have locked. It marks these transactions as slow for SkipSlow. The request must not be waiting.
 func (t *Table) SkipHeld(r *Request) {
 	defer t.queue(len(r.IDs))()
 	t.mu.Lock()
@@ -21,8 +21,9 @@ func (t *Table) SkipHeld(r *Request) {
 	t.grant(r)
 }
 
-// SkipSlow takes out of a command's request, before it is made, the objects and ranges in which slow transactions have locks. So others
-// queue up behind a command only once for each of these.
+// SkipSlow removes from a command's request the objects and ranges that slow transactions have locked. Call it
+// before Acquire. That way each slow transaction blocks a command, and the requests queued behind that command,
+// only once.
 func (t *Table) SkipSlow(r *Request) {
 	defer t.queue(len(r.IDs))()
 	t.mu.Lock()
@@ -30,7 +31,8 @@ func (t *Table) SkipSlow(r *Request) {
 	t.skip(r, func(o *owner) bool { return o.slow })
 }
 
-// skip takes out of a request what has a holder that counts. counts is called for all holders.
+// skip removes from r the objects and ranges that have a conflicting holder for which counts returns true. It calls
+// counts for every conflicting holder.
 func (t *Table) skip(r *Request, counts func(*owner) bool) {
 	held := func(id object.ID) (held bool) {
 		t.holders(&Request{Mode: r.Mode, IDs: []object.ID{id}}, func(b blocker) bool {
@@ -40,7 +42,7 @@ func (t *Table) skip(r *Request, counts func(*owner) bool) {
 		return held
 	}
 	r.IDs = slices.DeleteFunc(r.IDs, held)
-	r.ranges = command.NewSpanSet(r.Spans) // it has not entered yet
+	r.ranges = command.NewSpanSet(r.Spans) // normally set by enter, which has not been called yet
 	var taken []command.Span
 	for _, id := range t.lockedIn(r.Spans) {
 		if held(id) {

@@ -9,42 +9,44 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Table is a lock table. The zero value is ready. Its methods may be called from many
-// goroutines.
+// Table is a lock table. The zero value is ready to use. It is safe for concurrent use.
 type Table struct {
-	// Base is added to the numbers of grants, so that those of several tables differ.
+	// Base is added to every LockGrant.Number, so that grants from different lock tables do not collide.
 	Base uint64
 
-	// crowd is taken before mu by whoever looks at many objects: others wait for one of them at most.
+	// bulkMu is acquired before mu by operations on many objects. Small operations therefore wait for at most one
+	// large one.
 	crowd sync.Mutex
 
-	mu      sync.Mutex // guards what follows, and the unexported fields of requests
+	mu      sync.Mutex // guards the fields below and the unexported fields of all requests
 	tables  map[object.TableID]*tableLocks
 	owners  map[object.TransactionID]*owner
-	waiting []*Request // by ticket
-	wide    []*Request // those of waiting that ask for ranges
+	waiting []*Request // all waiting requests, sorted by ticket (arrival order)
+	wide    []*Request // the waiting requests that have key ranges
 	tickets uint64
 	term    uint64
-	begun   atomic.Uint64 // term, for Begin: mu is not needed for it
-	spare   []*objectLock // to be used again
-	unused  []*tableLocks // the same
+	begun   atomic.Uint64 // copy of term that Begin can read without mu
+	spare   []*objectLock // free list
+	unused  []*tableLocks // free list
 
-	draining bool          // between Drain and Resume
-	drained  chan struct{} // of Drain; nil: it is closed
+	draining bool          // true between Drain and Resume
+	drained  chan struct{} // the channel that Drain returned; nil once it is closed
 }
 
-// tableLocks are the locks of one table. Nobody has to look at those of other tables.
+// tableLocks holds the locks on one SQL table, so that a range request does not have to examine the locks on other
+// tables.
 type tableLocks struct {
 	objects map[object.ID]*objectLock
-	ranges  []*Request // that are granted, and ask for ranges
-	large   bool       // it had many objects at once
+	ranges  []*Request // granted requests that have key ranges
+	large   bool       // the objects map grew too large to be worth reusing
 }
 
-// objectLock is an object that is locked, waited for, or about to be written by commands.
+// objectLock is the lock state of one object: the transactions that hold it, the commands in flight that use it,
+// and its waiters.
 type objectLock struct {
 	holds    []hold
-	commands [command.ForUpdate + 1]int // that are under way, by mode
-	waiting  []*Request                 // by ticket
+	commands [command.ForUpdate + 1]int // number of commands in flight, by mode
+	waiting  []*Request                 // sorted by ticket
 }
 
 type hold struct {
@@ -53,49 +55,49 @@ type hold struct {
 	in   object.PartitionID
 }
 
-// owner is a transaction that holds something, or waits.
+// lockOwner is a transaction that holds or waits for locks.
 type owner struct {
 	id      object.TransactionID
 	number  uint64
 	objects []object.ID
-	ranges  []*Request // in tableLocks.ranges
+	ranges  []*Request // its granted range requests, which are also in tableLocks.ranges
 	waiting []*Request
-	commits int                   // see BeginCommit
-	relies  bool                  // a commit rests on its locks, or did
-	asked   []object.PartitionID  // where it has asked for locks
-	first   [1]object.PartitionID // most ask in one
-	gone    bool                  // it has given up everything, though objects may list it still
-	slow    bool                  // a command has waited for it in vain: see SkipHeld
+	commits int                   // number of BeginCommit calls without an EndCommit
+	relies  bool                  // a commit depends or has depended on its locks
+	asked   []object.PartitionID  // partitions in which it has requested locks
+	first   [1]object.PartitionID // backing array of asked, which usually has one element
+	gone    bool                  // all its locks are released, although objects may still list it
+	slow    bool                  // a command gave up waiting for it; see SkipHeld
 }
 
-// holds reports whether it has any lock.
+// holds reports whether the transaction holds any lock.
 func (o *owner) holds() bool { return len(o.objects)+len(o.ranges) > 0 }
 
-// Request is what a transaction, or a command, needs at a time.
+// Request is a set of locks that a transaction or a command acquires at once.
 type Request struct {
-	Owner object.TransactionID // zero: a command
+	Owner object.TransactionID // zero for a command
 	Mode  command.RowLock
 	IDs   []object.ID
-	Spans []command.Span // each lies in the table of its Start
-	// Partition is where it was asked for, for those who list locks.
+	Spans []command.Span // each span must lie within the table of its Start
+	// Partition is the partition in which the locks are requested. It is used to list locks by partition.
 	Partition object.PartitionID
-	// Grant, where it is not zero, names locks that the Owner has to have still: see BeginCommit.
+	// Grant, if not zero, identifies locks that Owner must still hold. See BeginCommit.
 	Grant command.LockGrant
-	// Spared keeps its locks where a command seizes those of all others.
+	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
 	Spared object.TransactionID
 
-	by       *owner          // nil: a command
-	commitOf *owner          // see BeginCommit
-	ranges   command.SpanSet // of Spans
+	by       *owner          // nil for a command
+	commitOf *owner          // set by BeginCommit for EndCommit
+	ranges   command.SpanSet // Spans, sorted and merged
 	state    state
 	ticket   uint64
 	term     uint64
-	// overtakes has it pass those who only wait: it was in a circle with them.
+	// skipsQueue lets this request pass queued waiters, to break a wait cycle.
 	overtakes bool
-	// aside has others pass it while it waits: see StandAside.
+	// yielding lets later requests pass this one while it waits. See SetYielding.
 	aside bool
 	given command.LockGrant
-	ready chan struct{} // closed at the end of the waiting
+	ready chan struct{} // closed when the request stops waiting
 }
 
 type state uint8
@@ -104,13 +106,14 @@ const (
 	isNew state = iota
 	isWaiting
 	isGranted
-	isOver // it was released, or lost with the leadership
+	isOver // released, cancelled, or lost in a leader change
 )
 
-// maxSpare bounds what is kept to be used again.
+// maxSpare is the maximum length of each free list.
 const maxSpare = 1024
 
-// queue has who looks at more than a few objects wait for others who do, until the result is called.
+// throttleBulk acquires bulkMu if the operation involves more than fewObjects objects. The caller must call the
+// returned function when it has finished.
 func (t *Table) queue(objects int) (leave func()) {
 	if objects <= fewObjects {
 		return func() {}
@@ -119,11 +122,12 @@ func (t *Table) queue(objects int) (leave func()) {
 	return t.crowd.Unlock
 }
 
-// fewObjects are looked at in some microseconds.
+// fewObjects is the number of objects that can be processed in a few microseconds.
 const fewObjects = 16
 
-// Begin says in which term the table's node leads: all that is of an earlier term is lost, but for what inherited
-// returns (see Inherit). It is called before each use.
+// Begin tells the table the Raft term in which this node is the leader. It must be called before each use of the
+// table. If the term is new, all locks and waiting requests are discarded, and the requests that inherited returns
+// are granted (see Inherit).
 func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	if t.begun.Load() >= term {
 		return
@@ -143,7 +147,8 @@ func (t *Table) Begin(term uint64, inherited func() []*Request) {
 	t.noteDrained()
 }
 
-// Acquire grants a request now, or has it wait: then Ready tells when that is over.
+// Acquire grants r and returns true if nothing blocks it. Otherwise it queues r and returns false, and the caller
+// must wait for r.Ready or call Cancel.
 func (t *Table) Acquire(r *Request) (granted bool) {
 	defer t.queue(len(r.IDs))()
 	t.mu.Lock()
@@ -157,8 +162,8 @@ func (t *Table) Acquire(r *Request) (granted bool) {
 	return true
 }
 
-// Try grants a request if nothing is in its way. Otherwise the objects that are, as indexes,
-// are the result, and nothing is locked; with skip the others are.
+// Try grants r without waiting, if none of its objects is blocked. Otherwise it returns the indexes of the blocked
+// objects in r.IDs. In that case it locks the remaining objects if skip is set, and nothing if not.
 func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	defer t.queue(len(r.IDs))()
 	t.mu.Lock()
@@ -180,7 +185,8 @@ func (t *Table) Try(r *Request, skip bool) (taken []int) {
 	return taken
 }
 
-// enter is called first for each request.
+// enter initializes a new request. It assigns the next ticket, which determines the queue order, and registers the
+// owner.
 func (t *Table) enter(r *Request) {
 	t.tickets++
 	r.ticket, r.term, r.state = t.tickets, t.term, isNew
@@ -201,14 +207,14 @@ func (t *Table) enter(r *Request) {
 	}
 }
 
-// forget drops an owner that has nothing.
+// forget removes o from the table if it neither holds nor waits for a lock.
 func (t *Table) forget(o *owner) {
 	if o != nil && !o.holds() && len(o.waiting) == 0 {
 		delete(t.owners, o.id)
 	}
 }
 
-// table returns the locks of a table, to be changed.
+// table returns the lock state of a SQL table, creating it if necessary.
 func (t *Table) table(id object.TableID) *tableLocks {
 	l := t.tables[id]
 	if l != nil {
@@ -226,7 +232,7 @@ func (t *Table) table(id object.TableID) *tableLocks {
 	return l
 }
 
-// tidyTable drops the locks of a table that has none any more.
+// dropTableIfUnused removes the lock state of a SQL table if it has no locks left.
 func (t *Table) tidyTable(id object.TableID, l *tableLocks) {
 	if len(l.objects)+len(l.ranges) > 0 {
 		return
@@ -237,7 +243,7 @@ func (t *Table) tidyTable(id object.TableID, l *tableLocks) {
 	}
 }
 
-// object returns the lock of an object; nil if nobody wants it.
+// object returns the lock state of an object, or nil if it has no holders or waiters.
 func (t *Table) object(id object.ID) *objectLock {
 	if l := t.tables[id.Table()]; l != nil {
 		return l.objects[id]
@@ -245,7 +251,7 @@ func (t *Table) object(id object.ID) *objectLock {
 	return nil
 }
 
-// lock returns the lock of an object, to be changed.
+// lock returns the lock state of an object, creating it if necessary.
 func (t *Table) lock(id object.ID) *objectLock {
 	table := t.table(id.Table())
 	l := table.objects[id]
@@ -262,7 +268,7 @@ func (t *Table) lock(id object.ID) *objectLock {
 	return l
 }
 
-// tidy drops the lock of an object that nobody wants any more.
+// dropIfUnused removes the lock state of an object if it has no holders or waiters left.
 func (t *Table) tidy(id object.ID, l *objectLock) {
 	if len(l.holds)+len(l.waiting) > 0 || l.commands != [len(l.commands)]int{} {
 		return
@@ -297,7 +303,7 @@ func (t *Table) grant(r *Request) {
 	r.given = t.grantOf(r.by)
 }
 
-// enqueue has a request wait.
+// enqueue adds r to the wait queues.
 func (t *Table) enqueue(r *Request) {
 	r.state, r.ready = isWaiting, make(chan struct{})
 	t.waiting = append(t.waiting, r)
@@ -309,13 +315,13 @@ func (t *Table) enqueue(r *Request) {
 	}
 	for _, id := range r.IDs {
 		l := t.lock(id)
-		if n := len(l.waiting); n == 0 || l.waiting[n-1] != r { // it may be named twice
+		if n := len(l.waiting); n == 0 || l.waiting[n-1] != r { // r.IDs may contain duplicates
 			l.waiting = append(l.waiting, r)
 		}
 	}
 }
 
-// dequeue ends the waiting of a request.
+// dequeue removes r from the wait queues.
 func (t *Table) dequeue(r *Request) {
 	t.waiting = without(t.waiting, r)
 	if len(r.Spans) > 0 {
@@ -332,7 +338,7 @@ func (t *Table) dequeue(r *Request) {
 	}
 }
 
-// without takes a request out of a list that is ordered by ticket.
+// without removes r from a list that is sorted by ticket.
 func without(list []*Request, r *Request) []*Request {
 	i, found := slices.BinarySearchFunc(list, r, byTicket)
 	if !found {
@@ -351,26 +357,27 @@ func byTicket(a, b *Request) int {
 	return 0
 }
 
-// end tells who waits for a request.
+// end sets the final state of a waiting request and wakes its caller.
 func (r *Request) end(s state) {
 	r.state = s
 	close(r.ready)
 }
 
-// Ready is closed when a request that had to wait does so no more: see Granted.
+// Ready returns a channel that is closed when a queued request stops waiting. Call Table.Granted to find out
+// whether it was granted.
 func (r *Request) Ready() <-chan struct{} { return r.ready }
 
-// Given names what its transaction held when the request was granted.
+// IssuedGrant returns the lock grant that the transaction had when the request was granted.
 func (r *Request) Given() command.LockGrant { return r.given }
 
-// Granted reports whether a request was granted and not lost since.
+// Granted reports whether r was granted and has not been lost in a change of term.
 func (t *Table) Granted(r *Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return r.state == isGranted && r.term == t.term
 }
 
-// Cancel takes a request back that waits; false where that is over.
+// Cancel cancels a waiting request. It returns false if the request is no longer waiting.
 func (t *Table) Cancel(r *Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -388,7 +395,7 @@ func (t *Table) cancel(r *Request) {
 	t.wake(r.IDs, len(r.Spans) > 0)
 }
 
-// StandAside has others pass a request that waits, until it is called with false. It keeps its place.
+// SetYielding controls whether later requests may pass the waiting request r. r keeps its position in the queue.
 func (t *Table) StandAside(r *Request, aside bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -397,7 +404,7 @@ func (t *Table) StandAside(r *Request, aside bool) {
 	}
 }
 
-// Done says that a command that was granted is applied, or never will be.
+// Done releases the locks of a command, after it was applied or is known to have failed.
 func (t *Table) Done(r *Request) {
 	defer t.queue(len(r.IDs))()
 	t.mu.Lock()
@@ -417,8 +424,8 @@ func (t *Table) Done(r *Request) {
 	}
 }
 
-// wake grants what can be granted since something was given up for these objects, or for
-// ranges.
+// wake grants the waiting requests that are no longer blocked after locks on ids were released. If ranges is set,
+// it examines all waiting requests.
 func (t *Table) wake(ids []object.ID, ranges bool) {
 	if len(t.waiting) == 0 {
 		return
@@ -446,7 +453,7 @@ func (t *Table) wake(ids []object.ID, ranges bool) {
 	}
 }
 
-// GrantOf names what a transaction holds.
+// GrantOf returns the current lock grant of a transaction, or the zero value if it holds no locks.
 func (t *Table) GrantOf(id object.TransactionID) command.LockGrant {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -2,23 +2,26 @@ package locks
 
 import "time"
 
-// Turn is whose turn it is while a transaction waits for a whole table: its own, in which nobody who comes
-// later gets anything of the table, and then that of all others, for as long. Each is longer than the last one. So
-// one idle transaction does not stop everybody for its whole life, and only those that each have something for longer
-// than TurnMost, one begun before the other has ended, can keep the table from who waits.
+// YieldSchedule decides when a transaction that waits to lock a whole table lets later requests pass. It alternates
+// between a period in which the waiter blocks all later requests for the table and an equally long period in which
+// it yields to them. The period doubles after each round.
+//
+// As a result, one idle lock holder does not stall all other transactions for its whole lifetime. The waiter can
+// only be starved by overlapping transactions that each hold a lock for longer than MaxYieldPeriod.
 type Turn struct {
 	began time.Time
 	lasts time.Duration
-	aside bool // it is that of the others
+	aside bool // later requests may currently pass the waiter
 }
 
-// The length of the first turn, and of the longest.
+// The initial and the maximum length of a period of a YieldSchedule.
 const (
 	TurnFirst = time.Second
 	TurnMost  = 8 * time.Second
 )
 
-// Aside reports whether others pass who waits. It is called now and then, the first time when the waiting begins.
+// ShouldYield reports whether the waiter should currently let later requests pass. Call it when the wait starts and
+// periodically after that.
 func (t *Turn) Aside() bool {
 	switch now := time.Now(); {
 	case t.lasts == 0:

@@ -1,5 +1,5 @@
-// Package loglimit bounds how often a message is logged, so that who can cause a message again
-// and again does not fill the log with it: what is beyond the bound is counted.
+// Package loglimit rate-limits log messages, so that a client that can trigger a message repeatedly cannot flood
+// the log. Suppressed records are counted and summarized.
 package loglimit
 
 import (
@@ -9,23 +9,24 @@ import (
 	"time"
 )
 
-// Handler hands on the first records of each message in an interval, and at its end one that
-// tells how many more there were. Records below a level all go on.
+// Handler is a slog.Handler that passes on only the first few records of each message in an interval. At the end of
+// the interval it logs how many it suppressed. Records below a configured level are never suppressed.
 type Handler struct {
 	next   slog.Handler
-	limits *limits // shared by all that With and WithGroup have made of it
+	limits *limits // shared with the handlers derived by WithAttrs and WithGroup
 }
 
-// maxMessages bounds the messages that are told apart.
+// maxMessages limits the number of distinct messages that are tracked. Additional messages share one counter per
+// level.
 const maxMessages = 1000
 
 type limits struct {
 	from  slog.Level
 	most  int
 	every time.Duration
-	root  slog.Handler // for what is said of all records of a message
+	root  slog.Handler // logs the summaries, without any record's attributes
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards seen
 	seen map[message]int
 }
 
@@ -34,12 +35,13 @@ type message struct {
 	text  string
 }
 
-// New lets most records of a message through in each interval, and all that are below a level.
+// New returns a Handler that writes to next. For each message at level from or above, it passes on up to most
+// records per interval of length every.
 func New(next slog.Handler, from slog.Level, most int, every time.Duration) *Handler {
 	return &Handler{next, &limits{from: from, most: most, every: every, root: next, seen: make(map[message]int)}}
 }
 
-// Unlimited is the handler behind one that New has made; any other is returned as it is.
+// Unlimited returns the underlying handler if h was created by New, and h itself otherwise.
 func Unlimited(h slog.Handler) slog.Handler {
 	if limited, ok := h.(*Handler); ok {
 		return limited.next
@@ -70,8 +72,8 @@ func (h *Handler) WithGroup(name string) slog.Handler {
 	return &Handler{h.next.WithGroup(name), h.limits}
 }
 
-// admit counts a record and reports whether it is within the bound. The first one of a message
-// begins the message's interval.
+// admit counts a record and reports whether it is within the limit. The first record of a message starts that
+// message's interval.
 func (l *limits) admit(m message) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +86,7 @@ func (l *limits) admit(m message) bool {
 	return l.seen[m] <= l.most
 }
 
-// finish ends a message's interval.
+// finish ends a message's interval and logs the number of suppressed records, if there are any.
 func (l *limits) finish(m message) {
 	l.mu.Lock()
 	more := l.seen[m] - l.most

@@ -2,16 +2,16 @@ package memory
 
 import "context"
 
-// Account is what one session, or another user of memory, has taken. It belongs to one
-// goroutine at a time; a nil Account has no bound.
+// Account tracks the memory of one session or other consumer. It is not safe for concurrent use. A nil Account has
+// no limit.
 type Account struct {
 	budget *Budget
 	owner  Owner
-	held   int64 // by its Holds
-	taken  int64 // of the budget: at least held
+	held   int64 // sum of its Reservations
+	taken  int64 // bytes taken from the budget; at least held
 }
 
-// Open makes an account that holds nothing.
+// Open returns a new, empty account.
 func (b *Budget) Open() *Account {
 	if b == nil {
 		return nil
@@ -19,7 +19,7 @@ func (b *Budget) Open() *Account {
 	return &Account{budget: b}
 }
 
-// Beside opens another account of the same budget, for what other goroutines take.
+// OpenSibling returns a new account with the same budget and owner, for use by another goroutine.
 func (a *Account) Beside() *Account {
 	if a == nil {
 		return nil
@@ -27,7 +27,7 @@ func (a *Account) Beside() *Account {
 	return &Account{budget: a.budget, owner: a.owner}
 }
 
-// BelongsTo says whose account it is from now on.
+// SetOwner transfers the account, with the memory that it holds, to owner.
 func (a *Account) BelongsTo(owner Owner) {
 	if a == nil {
 		return
@@ -39,7 +39,7 @@ func (a *Account) BelongsTo(owner Owner) {
 	a.owner = owner
 }
 
-// Held is what its Holds have in all.
+// Held returns the total size of the account's Reservations in bytes.
 func (a *Account) Held() int64 {
 	if a == nil {
 		return 0
@@ -47,7 +47,8 @@ func (a *Account) Held() int64 {
 	return a.held
 }
 
-// take is called before bytes are allocated. After an error nothing is held for them.
+// reserve adds bytes to the account before they are allocated, waiting if necessary. If it fails, the account is
+// unchanged.
 func (a *Account) take(ctx context.Context, bytes int64) error {
 	if wants := a.held + bytes - a.taken; wants > 0 {
 		wants = (wants + chunkBytes - 1) / chunkBytes * chunkBytes
@@ -62,7 +63,7 @@ func (a *Account) take(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// count is take that does not fail.
+// forceReserve adds bytes to the account even if that exceeds the budget.
 func (a *Account) count(bytes int64) {
 	a.held += bytes
 	if wants := a.held - a.taken; wants > 0 {
@@ -71,7 +72,8 @@ func (a *Account) count(bytes int64) {
 	}
 }
 
-// give gives bytes back. Up to two chunks stay with the account.
+// release subtracts bytes from the account. The account keeps up to two spare chunks and returns the rest to the
+// budget.
 func (a *Account) give(bytes int64) {
 	a.held -= bytes
 	if spare := a.taken - a.held; spare > 2*chunkBytes {
@@ -81,7 +83,7 @@ func (a *Account) give(bytes int64) {
 	}
 }
 
-// Close gives back everything. The account's Holds may still be released.
+// Close returns all of the account's memory to the budget. It is safe to release its Reservations afterwards.
 func (a *Account) Close() {
 	if a != nil && a.taken > 0 {
 		a.budget.give(a.owner, a.taken)
@@ -89,15 +91,15 @@ func (a *Account) Close() {
 	}
 }
 
-// Hold is what one thing has of an account: a sort, a message, a transaction. Its owner
-// releases it when the thing is gone. A nil Hold has no bound.
+// Reservation is the part of an account's memory that is used for one purpose, such as a sort, a message or a
+// transaction. The caller must release it when that memory is no longer used. A nil Reservation has no limit.
 type Hold struct {
 	Account *Account
 	bytes   int64
 }
 
-// Add takes more, or gives back where bytes is negative. It may wait, until ctx ends, and
-// fails with 53200; then the hold is as it was.
+// Add grows the reservation, or shrinks it if bytes is negative. It may wait for memory until ctx is done, and
+// fails with 53200 if there is not enough. If it fails, the reservation is unchanged.
 func (h *Hold) Add(ctx context.Context, bytes int64) error {
 	if h == nil || h.Account == nil {
 		return nil
@@ -113,7 +115,7 @@ func (h *Hold) Add(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// Try is Add that does not wait. It reports whether there is room.
+// Try is like Add, but does not wait. It reports whether it succeeded.
 func (h *Hold) Try(bytes int64) bool {
 	if h == nil || h.Account == nil {
 		return true
@@ -121,15 +123,16 @@ func (h *Hold) Try(bytes int64) bool {
 	return h.Add(ended, bytes) == nil
 }
 
-// ended is a context that nobody waits in.
+// cancelledContext is already cancelled, so calls that use it never wait.
 var ended = func() context.Context {
 	ctx, end := context.WithCancel(context.Background())
 	end()
 	return ctx
 }()
 
-// Offer takes more for what could be elsewhere, as on disk. It does not wait, and leaves a quarter of what the
-// session could have for what has to be in memory. It reports whether there is room.
+// TrySpillable grows the reservation for data that could be stored elsewhere, such as on disk. It does not wait,
+// and it leaves a quarter of the session's limit free for data that must be in memory. It reports whether it
+// succeeded.
 func (h *Hold) Offer(bytes int64) bool {
 	if h == nil || h.Account == nil {
 		return true
@@ -147,8 +150,8 @@ func (h *Hold) Offer(bytes int64) bool {
 	return true
 }
 
-// Count takes more for what is there already and cannot be refused any more: the budget may
-// be exceeded by it, and others wait for longer.
+// ForceAdd grows the reservation for memory that is already allocated. It cannot fail. It may exceed the budget,
+// which makes other accounts wait longer.
 func (h *Hold) Count(bytes int64) {
 	if h != nil && h.Account != nil {
 		h.Account.count(bytes)
@@ -156,19 +159,19 @@ func (h *Hold) Count(bytes int64) {
 	}
 }
 
-// Set makes the hold one of so many bytes.
+// Set resizes the reservation to bytes. It waits and fails like Add.
 func (h *Hold) Set(ctx context.Context, bytes int64) error { return h.Add(ctx, bytes-h.bytes) }
 
-// TakeOver takes what another hold of the same account has.
+// TakeOver moves all bytes of from into h. Both must belong to the same account.
 func (h *Hold) TakeOver(from *Hold) {
 	h.bytes += from.bytes
 	from.bytes = 0
 }
 
-// Bytes is what it holds.
+// Bytes returns the size of the reservation.
 func (h *Hold) Bytes() int64 { return h.bytes }
 
-// Release gives everything back. Calling it again is harmless.
+// Release returns the whole reservation to the account. It is idempotent.
 func (h *Hold) Release() {
 	if h != nil && h.bytes != 0 {
 		h.Account.give(h.bytes)

@@ -10,50 +10,51 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Config of a Budget. Zero values mean the defaults.
+// Config configures a Budget. Zero values select the defaults.
 type Config struct {
-	// Bytes is what all accounts may hold together. Required.
+	// Bytes is the total memory that all accounts can hold. It is required.
 	Bytes int64
-	// HeapBytes is what the heap of the process may hold, counted or not; see CheckHeap. Default: no bound.
+	// HeapBytes limits the process's whole heap, including untracked memory (see CheckHeap). By default there is no
+	// limit.
 	HeapBytes int64
-	// Patience bounds how long an account waits for others to give back. Default 10 s.
+	// Timeout is how long an account waits for other accounts to release memory. The default is 10 s.
 	Patience time.Duration
 }
 
 const (
-	// SmallBytes is what an account may hold without ever having to wait.
+	// SmallBytes is the size up to which an account can use the part of the budget that is reserved for small
+	// accounts.
 	SmallBytes = 1 << 20
 
 	chunkBytes      = 64 << 10
 	defaultPatience = 10 * time.Second
 )
 
-// Budget is what all accounts share. It is safe for use from several goroutines; a nil
-// Budget has no bound.
+// Budget is the pool of memory that all accounts share. It is safe for concurrent use. A nil Budget has no limit.
 type Budget struct {
 	bytes, reserve int64
 	heapBytes      int64
 	patience       time.Duration
 	garbage        garbage
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	taken   int64
-	owned   map[Owner]int64 // what the accounts of each owner have taken
-	waiting []*waiter       // in the order in which they came
+	owned   map[Owner]int64 // bytes taken by the accounts of each owner
+	waiting []*waiter       // in order of arrival
 }
 
-// Owner is whose accounts some are: together they may hold three quarters of the budget. Those of owner 0 may hold all.
+// Owner identifies a set of accounts, such as those of one role, that together can hold at most three quarters of
+// the budget. Owner 0 is exempt from this quota.
 type Owner uint32
 
-// waiter is an account that waits. The budget has given it what it wants when granted is
-// closed.
+// waiter is an account that waits for memory. granted is closed once the memory has been charged to it.
 type waiter struct {
 	owner        Owner
 	holds, wants int64
 	granted      chan struct{}
 }
 
-// New makes a budget.
+// New returns a Budget.
 func New(cfg Config) *Budget {
 	if cfg.Patience == 0 {
 		cfg.Patience = defaultPatience
@@ -61,10 +62,10 @@ func New(cfg Config) *Budget {
 	return &Budget{bytes: cfg.Bytes, reserve: cfg.Bytes / 8, heapBytes: cfg.HeapBytes, patience: cfg.Patience, owned: make(map[Owner]int64)}
 }
 
-// Bytes is the size of the budget.
+// Bytes returns the size of the budget.
 func (b *Budget) Bytes() int64 { return b.bytes }
 
-// Taken is what accounts hold, in chunks.
+// Taken returns the number of bytes that accounts have taken from the budget, including their spare chunks.
 func (b *Budget) Taken() int64 {
 	if b == nil {
 		return 0
@@ -74,8 +75,8 @@ func (b *Budget) Taken() int64 {
 	return b.taken
 }
 
-// fits reports whether an account that holds some bytes may have more, where so many are
-// taken in all.
+// fits reports whether an account that already has holds bytes can get wants more, given that all accounts together
+// have taken bytes.
 func (b *Budget) fits(holds, wants, taken int64) bool {
 	if holds+wants <= SmallBytes {
 		return taken+wants <= b.bytes
@@ -84,12 +85,12 @@ func (b *Budget) fits(holds, wants, taken int64) bool {
 	return holds+wants <= free
 }
 
-// leaves reports whether an owner whose accounts have taken some bytes leaves enough for others if they take more.
+// withinOwnerQuota reports whether an owner whose accounts already have taken bytes can get wants more.
 func (b *Budget) leaves(of Owner, taken, wants int64) bool {
 	return of == 0 || taken+wants <= b.bytes/4*3
 }
 
-// add counts what accounts have taken. mu is held.
+// add adjusts the total and the owner's usage by bytes. The caller must hold mu.
 func (b *Budget) add(of Owner, bytes int64) {
 	b.taken += bytes
 	if of == 0 {
@@ -100,7 +101,7 @@ func (b *Budget) add(of Owner, bytes int64) {
 	}
 }
 
-// take gives an account more, at once or after a while.
+// take charges wants more bytes to an account that already has holds bytes, waiting if necessary.
 func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	b.mu.Lock()
 	if b.leaves(of, b.owned[of], wants) && b.fits(holds, wants, b.taken) {
@@ -128,7 +129,8 @@ func (b *Budget) take(ctx context.Context, of Owner, holds, wants int64) error {
 	return b.wait(ctx, w)
 }
 
-// offer gives an account more where a third as much again would be left for it.
+// takeSpillable charges wants more bytes to an account without waiting. It only succeeds if no account is waiting
+// and this account could then still grow by another third.
 func (b *Budget) offer(of Owner, holds, wants int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -158,10 +160,10 @@ func (b *Budget) wait(ctx context.Context, w *waiter) error {
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 		return err
 	}
-	return nil // granted meanwhile
+	return nil // the memory was granted concurrently
 }
 
-// give takes back what an account does not need, and hands it to those that wait.
+// release returns bytes to the budget and grants memory to the waiters that now fit.
 func (b *Budget) give(of Owner, bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -179,16 +181,16 @@ func (b *Budget) give(of Owner, bytes int64) {
 func (b *Budget) errShare(bytes int64) error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
 		WithDetail("The session would hold %s; one session can have at most %s.", size(bytes), size((b.bytes-b.reserve)/2)).
-		WithHint("Have less done by one statement or transaction, or raise limits.memory in the server's configuration.")
+		WithHint("Reduce the amount of data in the statement or transaction, or raise limits.memory in the server's configuration.")
 }
 
 func (b *Budget) errFull(bytes int64) error {
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
-		WithDetail("The session needs %s more, and other sessions hold what there is.", size(bytes)).
+		WithDetail("The session needs %s more, but other sessions are using the available memory.", size(bytes)).
 		WithHint("Try again later, or raise limits.memory in the server's configuration.")
 }
 
-// size writes a number of bytes for people.
+// formatBytes formats a size for error messages.
 func size(bytes int64) string {
 	if bytes >= 10<<20 {
 		return fmt.Sprintf("%d MB", bytes>>20)

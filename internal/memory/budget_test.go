@@ -116,7 +116,7 @@ func TestShares(t *testing.T) {
 	first := holding(t, b, 35*mega)
 	wantOutOfMemory(t, first.Add(ctx, mega), "one session can have at most 35 MB")
 	second := holding(t, b, 17*mega)
-	wantOutOfMemory(t, second.Add(ctx, 4*mega), "other sessions hold")
+	wantOutOfMemory(t, second.Add(ctx, 4*mega), "other sessions are using")
 	for range 8 {
 		holding(t, b, SmallBytes)
 	}
@@ -126,7 +126,7 @@ func TestWhatIsThereIsCounted(t *testing.T) {
 	b := New(Config{Bytes: 80 * mega, Patience: time.Millisecond})
 	h := holding(t, b, mega)
 	h.Count(100 * mega)
-	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 1), "other sessions hold")
+	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 1), "other sessions are using")
 	h.Release()
 	h.Account.Close()
 	if b.Taken() != 0 {
@@ -167,7 +167,7 @@ func TestWaitingEnds(t *testing.T) {
 		t.Errorf("%d are taken, want %d at most", got, want)
 	}
 	b.patience = time.Millisecond
-	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions hold")
+	wantOutOfMemory(t, (&Hold{Account: b.Open()}).Add(context.Background(), 30*mega), "other sessions are using")
 }
 
 // TestNobodyWaitsInACircle: two that hold something and want more than there is cannot both

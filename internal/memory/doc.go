@@ -1,32 +1,31 @@
-// Package memory divides one budget of memory among what a node does for its clients.
+// Package memory divides a node's memory budget among its client sessions.
 //
 //	budget := memory.New(memory.Config{Bytes: 4 << 30})
-//	account := budget.Open()        // for a session
+//	account := budget.Open() // for a session
 //	defer account.Close()
-//	sorting := memory.Hold{Account: account}
+//	sorting := memory.Reservation{Account: account}
 //	defer sorting.Release()
-//	err := sorting.Add(ctx, bytes)  // before the bytes are allocated
+//	err := sorting.Add(ctx, bytes) // before the bytes are allocated
 //
-// What is counted is an estimate: the budget leaves room for what is not counted and for
-// what the garbage collector has not freed yet. Where that room is used up, large accounts wait for the collector.
-// Where estimates were wrong by far, CheckHeap ends long computations before the process is ended.
+// The reserved amounts are estimates. The budget therefore leaves headroom for untracked memory and for garbage
+// that has not been collected yet. If that headroom runs out, large accounts wait for the garbage collector. If the
+// estimates are far too low, CheckHeap aborts long computations before the process runs out of memory.
 //
-// # Who gets how much
+// # Limits
 //
-// An account may hold as much as is free, so a single one gets half of the budget, and
-// several get less each. An eighth is kept for accounts that hold little (SmallBytes), which
-// never wait: clients with small statements are served whatever others do. The accounts of one
-// owner (BelongsTo), which is a role, leave a quarter to others, however many they are.
+// An account can hold at most as much memory as remains free. A single account can thus get about half of the
+// budget, and several get less each. One eighth of the budget is reserved for accounts that hold at most
+// SmallBytes, so that large statements cannot starve small ones. All accounts of one role together (see
+// Account.SetOwner) can use at most three quarters of the budget.
 //
 // # Waiting
 //
-// What does not fit now waits for others to give back, for Config.Patience at most. It does
-// not wait where that is no use: where it would not fit if all that do not wait themselves
-// gave back everything. So there is no circle of accounts that wait for one another. The
-// error is 53200 in all cases.
+// A request that does not fit waits up to Config.Timeout for other accounts to release memory. It fails immediately
+// if it would not fit even after all accounts that are not waiting had released everything. This rules out
+// deadlocks between accounts. The error is out of memory (53200) in both cases.
 //
 // # Cost
 //
-// An account takes from the budget in chunks and keeps one: what takes and gives back less
-// than that touches nothing that others use.
+// An account takes memory from the budget in chunks and keeps a spare chunk. Reserving and releasing smaller
+// amounts does not touch any shared state.
 package memory

@@ -10,19 +10,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// lookBytes is how much large accounts take between two looks at the heap.
+// heapCheckBytes is the amount of memory that large accounts can reserve between two checks of the heap size.
 const lookBytes = 1 << 20
 
-// garbage has those who take much wait for the garbage collector while the heap is beyond the runtime's limit (GOMEMLIMIT). What they
-// have given back is not free until it was collected, and large values are made much faster than that.
+// gcThrottle makes large accounts wait for the garbage collector while the heap exceeds the runtime's limit
+// (GOMEMLIMIT). Released memory is not free until it has been collected, and large values can be allocated much
+// faster than they are collected.
 type garbage struct {
-	taken atomic.Int64 // since the last look
+	taken atomic.Int64 // bytes reserved since the last heap check
 
 	mu        sync.Mutex
-	collected chan struct{} // guarded by mu: closed when the collection under way has ended; nil: there is none
+	collected chan struct{} // guarded by mu; closed when the running collection ends; nil if none is running
 }
 
-// await is called before bytes are allocated. It waits for one collection at most, and not beyond ctx.
+// await is called before bytes are allocated. If they would exceed the runtime's limit, it waits for one garbage
+// collection or until ctx is done.
 func (g *garbage) await(ctx context.Context, bytes int64) {
 	if g.taken.Add(bytes) < lookBytes {
 		return
@@ -37,7 +39,8 @@ func (g *garbage) await(ctx context.Context, bytes int64) {
 	}
 }
 
-// collect begins a collection, unless one is under way.
+// collect starts a garbage collection unless one is running. It returns a channel that is closed when the
+// collection ends.
 func (g *garbage) collect() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -54,8 +57,9 @@ func (g *garbage) collect() <-chan struct{} {
 	return g.collected
 }
 
-// CheckHeap is for long computations, from time to time: estimates may be wrong. Where the heap is well beyond the runtime's limit it
-// waits for a collection, and fails with 53200 if the heap is beyond Config.HeapBytes then.
+// CheckHeap guards against wrong memory estimates, and long computations should call it periodically. If the heap
+// exceeds Config.HeapBytes or is well above the runtime's limit, it waits for a garbage collection. It fails with
+// 53200 if the heap still exceeds Config.HeapBytes afterwards.
 func (b *Budget) CheckHeap() error {
 	if limit, used := heap(); b.heapBytes == 0 || used <= b.heapBytes && used-limit <= limit/16 {
 		return nil
@@ -65,17 +69,17 @@ func (b *Budget) CheckHeap() error {
 		return nil
 	}
 	return pgerror.New(pgerror.OutOfMemory, "out of memory").
-		WithDetail("The node holds more than it may, and ends statements that compute for long.").
+		WithDetail("The node has exceeded its memory limit and is aborting long-running statements.").
 		WithHint("Try again later, or raise limits.memory in the server's configuration.")
 }
 
-// heapRoom is how many bytes can be allocated within the runtime's limit.
+// heapHeadroom returns the number of bytes that can be allocated before the runtime's limit is reached.
 func heapRoom() int64 {
 	limit, used := heap()
 	return limit - used
 }
 
-// heap returns the runtime's limit, and what counts for it and is not free, in bytes.
+// heap returns the runtime's memory limit and the memory in use that counts against it, in bytes.
 func heap() (limit, used int64) {
 	s := []metrics.Sample{
 		{Name: "/gc/gomemlimit:bytes"}, {Name: "/memory/classes/total:bytes"},

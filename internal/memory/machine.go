@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// Machine returns what a process can have: the least of the machine's memory, the limits of
-// its cgroup and of those around it (versions 1 and 2), and its limit of address space
-// (ulimit -v). root is the file system from "/" on. The result is 0 where nothing says
-// anything, as outside of Linux.
+// SystemLimit returns the memory available to this process in bytes. That is the minimum of the physical memory,
+// the limits of the process's cgroup and its ancestors (versions 1 and 2), and the address space limit (ulimit -v).
+// root is the file system rooted at "/". The result is 0 if no limit can be determined, for example on systems
+// other than Linux.
 func Machine(root fs.FS) int64 {
 	least := int64(math.MaxInt64)
 	for _, bytes := range append(cgroupLimits(root),
@@ -28,22 +28,23 @@ func Machine(root fs.FS) int64 {
 	return least
 }
 
-// field returns the first number behind a label that begins a line; 0 if there is none.
+// field returns the number that follows label on the first line of file that starts with label, or 0 if there is
+// none.
 func field(root fs.FS, file, label string) int64 {
 	text, _ := fs.ReadFile(root, file)
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
 		if rest, ok := strings.CutPrefix(lines.Text(), label); ok {
 			number, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
-			n, _ := strconv.ParseInt(number, 10, 64) // "unlimited": 0
+			n, _ := strconv.ParseInt(number, 10, 64) // "unlimited" yields 0
 			return n
 		}
 	}
 	return 0
 }
 
-// cgroupLimits are the limits of the process's cgroup and of all above it. In a container
-// its path may be one of the host, which is not there: the root's is the container's then.
+// cgroupLimits returns the memory limits of the process's cgroup and all its ancestors. In a container, the cgroup
+// path may refer to the host and not exist. The root cgroup then has the container's limit.
 func cgroupLimits(root fs.FS) []int64 {
 	text, _ := fs.ReadFile(root, "proc/self/cgroup")
 	var limits []int64

@@ -17,63 +17,64 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Notification is what a session has said to those who listen.
+// Notification is a message that a session has sent with NOTIFY.
 type Notification struct {
-	PID      uint32     `json:"pid"` // of who has said it
+	PID      uint32     `json:"pid"` // process ID of the sending session
 	Channel  string     `json:"channel"`
 	Payload  string     `json:"payload"`
-	Database object.OID `json:"database,omitempty"` // only sessions in it hear; 0: the first one
+	Database object.OID `json:"database,omitempty"` // only sessions in this database receive it; 0 is the initial one
 }
 
-// topic is a channel of one database.
+// topic identifies a channel within a database.
 type topic struct {
 	database object.OID
 	channel  string
 }
 
-// Transport is what this package needs of the cluster transport.
+// Transport is the subset of the cluster transport that this package uses.
 type Transport interface {
 	Node() object.NodeID
 	Handle(method uint16, h func(ctx context.Context, from object.NodeID, req []byte) ([]byte, error))
 	Call(ctx context.Context, to object.NodeID, method uint16, req []byte) ([]byte, error)
 }
 
-// Config says who the nodes are. All fields but Logger are needed.
+// Config configures a Broker. All fields except Logger are required.
 type Config struct {
 	Transport   Transport
-	Incarnation uint64 // of this node: it grows with each start
+	Incarnation uint64 // increases with each restart of this node
 	Nodes       []object.NodeID
-	// End ends a session of this node that has missed something.
+	// Terminate terminates a local session that has missed notifications.
 	End    func(pid uint32, reason *pgerror.Error)
-	Logger *slog.Logger // nil: discarded
+	Logger *slog.Logger // if nil, log output is discarded
 }
 
-// Channels are those that the sessions of this node listen to.
+// Broker sends this node's notifications to all nodes, and delivers notifications to this node's listening
+// sessions.
 type Channels struct {
 	cfg     Config
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	peers   []*peer // the other nodes
-	queued  int     // bytes that may wait for each of them: maxQueued
+	queued  int     // maximum queued bytes per peer; normally maxQueued
 
-	large   sync.Mutex // who sends much: one at a time, so that the queues have room for it
-	sending sync.Mutex // who sends; it is taken before mu: all nodes get the same order
+	large   sync.Mutex // serializes large sends, so that they fit into the peers' queues
+	sending sync.Mutex // makes all nodes see sends in the same order; acquired before mu
 
-	mu        sync.Mutex // guards what follows, and listeners
+	mu        sync.Mutex // guards the fields below and the state of all Listeners
 	channels  map[topic][]*Listener
 	listeners map[*Listener]struct{}
 	heard     map[object.NodeID]position
 	delivered uint64
 }
 
-// position is the last notification that came from a node.
+// streamPosition identifies the last notification that was received from a node.
 type position struct{ Incarnation, Number uint64 }
 
-// New registers the method by which nodes tell each other.
+// New returns a Broker and registers the RPC handler that receives notifications from other nodes.
 func New(cfg Config) (*Channels, error) {
 	if cfg.Transport == nil || cfg.End == nil {
-		return nil, errors.New("notify: a field of the configuration is missing")
+		return nil, errors.New("notify: a required configuration field is missing")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -91,22 +92,22 @@ func New(cfg Config) (*Channels, error) {
 	return c, nil
 }
 
-// Close ends what runs in the background. Sessions are closed before.
+// Close stops the background goroutines. All Listeners must be closed first.
 func (c *Channels) Close() {
 	c.stop()
 	c.running.Wait()
 }
 
 const (
-	// sendPatience bounds how long Send waits for other nodes, where little is sent.
+	// smallSendTimeout is how long Send waits for other nodes if it sends at most smallSendBytes.
 	sendPatience = time.Second
-	// littleBytes has room for the largest notification.
+	// smallSendBytes is the size up to which a send counts as small. It fits the largest single notification.
 	littleBytes = 8 << 10
 )
 
-// Send hands notifications to all who listen, on all nodes. It returns when the nodes that are within reach have
-// them, so that what is sent after that comes after them everywhere. Nothing ends it before: the queues are short
-// because those wait who fill them.
+// Send delivers notifications to the listeners on all nodes. It returns when all reachable nodes have received
+// them, so later notifications are ordered after them on every node. The caller cannot cancel the wait, because
+// this backpressure keeps the queues short.
 func (c *Channels) Send(list []Notification) {
 	bytes := 0
 	for i := range list {
@@ -135,7 +136,7 @@ func (c *Channels) Send(list []Notification) {
 	}
 }
 
-// deliver hands notifications to sessions of this node. mu is held.
+// deliver queues notifications for this node's listening sessions. The caller must hold mu.
 func (c *Channels) deliver(list []Notification) {
 	runs := make(map[topic]*run)
 	for _, n := range list {
@@ -158,19 +159,20 @@ func (c *Channels) deliver(list []Notification) {
 	}
 }
 
-// run is the notifications of one delivery and channel. All who listen share it.
+// channelBatch holds the notifications of one delivery for one channel. All listeners on the channel share it.
 type run struct {
 	list  []numbered
 	bytes int
 }
 
-// numbered is a notification with its place among all that were delivered.
+// numberedNotification is a notification with its position in this node's delivery order.
 type numbered struct {
 	Notification
 	number uint64
 }
 
-// handleDeliver takes notifications that another node sends.
+// handleDeliver receives notifications from another node. It skips duplicates, and terminates all listeners if it
+// detects a gap.
 func (c *Channels) handleDeliver(_ context.Context, from object.NodeID, req []byte) ([]byte, error) {
 	var d delivery
 	if err := format.Unmarshal(req, &d); err != nil {
@@ -180,7 +182,7 @@ func (c *Channels) handleDeliver(_ context.Context, from object.NodeID, req []by
 	defer c.mu.Unlock()
 	last, known := c.heard[from]
 	if known && last.Incarnation > d.Incarnation {
-		return nil, nil // it comes late
+		return nil, nil // sent before the sender restarted
 	}
 	next := position{d.Incarnation, d.First + uint64(len(d.List)) - 1}
 	if known && last.Incarnation == d.Incarnation {
@@ -197,13 +199,13 @@ func (c *Channels) handleDeliver(_ context.Context, from object.NodeID, req []by
 
 var (
 	errMissed = pgerror.New(pgerror.AdminShutdown, "terminating connection because notifications were lost").
-			WithDetail("This node was out of reach of another one for too long.")
-	errChannels = pgerror.New(pgerror.AdminShutdown, "terminating connection because there is no memory for the channels that it listens to")
-	errBehind   = pgerror.New(pgerror.AdminShutdown, "terminating connection because of too many notifications that were not taken").
-			WithHint("A session gets its notifications when it is in no transaction.")
+			WithDetail("This node was unreachable from another node for too long.")
+	errChannels = pgerror.New(pgerror.AdminShutdown, "terminating connection because there is not enough memory for its LISTEN channels")
+	errBehind   = pgerror.New(pgerror.AdminShutdown, "terminating connection because of too many pending notifications").
+			WithHint("Notifications are only delivered while the session is outside a transaction.")
 )
 
-// loseAll ends all sessions that listen. mu is held.
+// terminateListeners terminates every session that listens on a channel. The caller must hold mu.
 func (c *Channels) loseAll() {
 	for l := range c.listeners {
 		if len(l.on) > 0 {
@@ -212,26 +214,26 @@ func (c *Channels) loseAll() {
 	}
 }
 
-// Listener has the channels that a session listens to, and what has come.
+// Listener holds the channels that a session listens on and its pending notifications.
 type Listener struct {
 	c        *Channels
 	pid      uint32
 	database object.OID
 	wake     func()
 
-	// Channels.mu guards what follows.
-	on           map[string]uint64 // channels, and how many the session had begun to listen to before
+	// Broker.mu guards the fields below.
+	on           map[string]uint64 // maps each channel to its position in LISTEN order
 	begun        uint64
-	room         memory.Hold // of on
+	room         memory.Hold // accounts for the memory of the listening map
 	come         []*run
-	count, bytes int // of what has come
+	count, bytes int // number and size of the pending notifications
 	memory       memory.Hold
 	ended        bool
 }
 
-// Open makes the listener of a session in a database (0: the first one), which has to be closed.
-// Its account is its own: others add to it what they say.
-// wake is called when something has come; it must not block, nor call the listener.
+// Open returns the Listener for a session, which the caller must close. database is 0 for the initial database. The
+// Listener takes ownership of account, because the goroutines of senders charge notifications to it. wake is called
+// when notifications become pending. It must not block or call the Listener.
 func (c *Channels) Open(pid uint32, database object.OID, account *memory.Account, wake func()) *Listener {
 	l := &Listener{
 		c: c, pid: pid, database: database, wake: wake, on: make(map[string]uint64),
@@ -243,7 +245,7 @@ func (c *Channels) Open(pid uint32, database object.OID, account *memory.Account
 	return l
 }
 
-// Close forgets the listener.
+// Close stops listening on all channels and releases the Listener's memory.
 func (l *Listener) Close() {
 	l.Unlisten("")
 	l.c.mu.Lock()
@@ -254,13 +256,14 @@ func (l *Listener) Close() {
 }
 
 const (
-	// channelBytes is what it takes to listen to a channel, beside its name.
+	// channelBytes is the memory overhead of listening on one channel, excluding its name.
 	channelBytes = 200
-	// alwaysBytes is what a session has for its channels, and for what comes, where others have taken all memory.
+	// guaranteedBytes is the memory that a session can use for its channels, and again for its pending
+	// notifications, even if the node's budget is exhausted.
 	alwaysBytes = 16 << 10
 )
 
-// reserve takes memory, and reports whether there was some.
+// reserve adds bytes to h without waiting and reports whether it succeeded.
 func reserve(h *memory.Hold, bytes int) bool {
 	if h.Bytes()+int64(bytes) > alwaysBytes {
 		return h.Try(int64(bytes))
@@ -269,25 +272,25 @@ func reserve(h *memory.Hold, bytes int) bool {
 	return true
 }
 
-// Listen has the session hear what is said on a channel from now on.
+// Listen subscribes the session to future notifications on a channel.
 func (l *Listener) Listen(channel string) {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
 	if _, on := l.on[channel]; on {
 		return
 	}
-	if !reserve(&l.room, channelBytes+len(channel)) { // the transaction is committed: it cannot fail
+	if !reserve(&l.room, channelBytes+len(channel)) { // the transaction has already committed, so it cannot return an error
 		l.end(errChannels)
 		return
 	}
-	channel = strings.Clone(channel) // it outlives the message
+	channel = strings.Clone(channel) // do not retain the client's message buffer
 	l.on[channel] = l.begun
 	l.begun++
 	to := topic{l.database, channel}
 	l.c.channels[to] = append(l.c.channels[to], l)
 }
 
-// Unlisten ends that; without a name, for all channels.
+// Unlisten unsubscribes the session from a channel, or from all channels if channel is empty.
 func (l *Listener) Unlisten(channel string) {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
@@ -300,13 +303,13 @@ func (l *Listener) Unlisten(channel string) {
 	}
 }
 
-// leave ends to listen to a channel. mu is held.
+// leave unsubscribes the session from one channel. The caller must hold mu.
 func (l *Listener) leave(channel string) {
 	if _, on := l.on[channel]; !on {
 		return
 	}
 	delete(l.on, channel)
-	_ = l.room.Add(context.Background(), -int64(channelBytes+len(channel))) // that cannot fail
+	_ = l.room.Add(context.Background(), -int64(channelBytes+len(channel))) // releasing memory cannot fail
 	to := topic{l.database, channel}
 	left := slices.DeleteFunc(l.c.channels[to], func(other *Listener) bool { return other == l })
 	if l.c.channels[to] = left; len(left) == 0 {
@@ -314,14 +317,15 @@ func (l *Listener) leave(channel string) {
 	}
 }
 
-// Channels lists what the session listens to, in the order in which it began to.
+// Channels returns the channels that the session listens on, in the order in which it subscribed to them.
 func (l *Listener) Channels() []string {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(l.on), func(a, b string) int { return cmp.Compare(l.on[a], l.on[b]) })
 }
 
-// Take calls each for what has come since it was called last, in order. That keeps its memory meanwhile: the client may not read.
+// Take removes the pending notifications and calls each for them, in order. Their memory stays charged until Take
+// returns, because each can block on a client that does not read.
 func (l *Listener) Take(each func(Notification)) {
 	l.c.mu.Lock()
 	runs, held := l.come, memory.Hold{Account: l.memory.Account}
@@ -351,7 +355,7 @@ func (l *Listener) drop() {
 	l.memory.Release()
 }
 
-// add keeps notifications until the session takes them. mu is held.
+// add queues notifications until the session calls Take. The caller must hold mu.
 func (l *Listener) add(r *run) {
 	if l.ended {
 		return
@@ -366,13 +370,13 @@ func (l *Listener) add(r *run) {
 	}
 }
 
-// end ends the session. mu is held.
+// end terminates the session. The caller must hold mu.
 func (l *Listener) end(reason *pgerror.Error) {
 	if l.ended {
 		return
 	}
 	l.ended = true
 	l.drop()
-	l.c.cfg.Logger.Warn("a session that listens is ended", "pid", l.pid, "reason", reason.Message)
+	l.c.cfg.Logger.Warn("terminating listening session", "pid", l.pid, "reason", reason.Message)
 	go l.c.cfg.End(l.pid, reason)
 }

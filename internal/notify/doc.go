@@ -1,13 +1,14 @@
-// Package notify carries notifications (LISTEN, NOTIFY) between the sessions of all nodes.
+// Package notify implements LISTEN and NOTIFY across all nodes of the cluster.
 //
-// A transaction keeps what it says in Events. When it is committed its node sends that to all nodes, in the order
-// of commits, and each node hands it to its sessions that listen:
+// A transaction collects its LISTEN, UNLISTEN and NOTIFY commands in an EventBuffer. After it commits, its node
+// sends the notifications to all nodes, in commit order. Each node's Broker queues them for the local sessions that
+// listen on the channel:
 //
-//	listener := channels.Open(pid, database, account, wake)
+//	listener := broker.Open(pid, database, account, wake)
 //	listener.Listen("orders")
-//	channels.Send(list)
-//	listener.Take(tellClient)
+//	broker.Send(list)
+//	listener.Take(sendToClient)
 //
-// A session gets each notification once, or is ended: it is where it does not take them for too long, and where
-// its node was out of reach for so long that some were dropped.
+// A listening session either receives each notification exactly once or is terminated. It is terminated if too many
+// notifications are queued for it, or if its node was unreachable for so long that the sender dropped some.
 package notify

@@ -8,71 +8,72 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Kind says what a transaction does with a channel.
+// EventKind distinguishes NOTIFY, LISTEN and UNLISTEN.
 type Kind uint8
 
-// What a transaction does with a channel.
+// The kinds of events.
 const (
 	Notifies Kind = iota
 	Listens
 	Unlistens // Event.Channel is empty for all channels
 )
 
-// Event is what a transaction does with a channel when it is committed.
+// Event is a NOTIFY, LISTEN or UNLISTEN command, which takes effect when its transaction commits.
 type Event struct {
 	Kind             Kind
 	Channel, Payload string
 }
 
-// Bounds of what a transaction and a session keep.
+// Limits on the events of a transaction and on the pending notifications of a session.
 const (
 	maxEvents     = 1 << 16
 	maxEventBytes = 8 << 20
-	eventBytes    = 64 // of one, beside its texts
+	eventBytes    = 64 // overhead per event, excluding its strings
 )
 
-// Events are those of a transaction. The zero value is ready; Memory may be set before its first use.
+// EventBuffer collects the events of one transaction. The zero value is ready to use. Memory may be set before the
+// first use.
 type Events struct {
 	Memory     memory.Hold
 	list       []Event
 	bytes      int
-	savepoints []int // how many there were
+	savepoints []int // length of list at each savepoint
 }
 
-// Add keeps an event until the transaction is committed.
+// Add buffers an event until the transaction commits.
 func (e *Events) Add(ctx context.Context, event Event) error {
 	size := eventBytes + len(event.Channel) + len(event.Payload)
 	if len(e.list) >= maxEvents || e.bytes+size > maxEventBytes {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many notifications in the NOTIFY queue").
-			WithDetail("A transaction can have %d, with %d MB.", maxEvents, maxEventBytes>>20)
+			WithDetail("A transaction can queue at most %d notifications with a total size of %d MB.", maxEvents, maxEventBytes>>20)
 	}
 	if err := e.Memory.Add(ctx, int64(size)); err != nil {
 		return err
 	}
-	event.Channel, event.Payload = strings.Clone(event.Channel), strings.Clone(event.Payload) // they outlive the message
+	event.Channel, event.Payload = strings.Clone(event.Channel), strings.Clone(event.Payload) // do not retain the client's message buffer
 	e.list, e.bytes = append(e.list, event), e.bytes+size
 	return nil
 }
 
-// Savepoint marks a place that RollbackTo goes back to. Release and RollbackTo leave so many savepoints.
+// Savepoint marks a position that RollbackTo can return to.
 func (e *Events) Savepoint() { e.savepoints = append(e.savepoints, len(e.list)) }
 
-// Release forgets savepoints.
+// Release discards all but the first left savepoints.
 func (e *Events) Release(left int) { e.savepoints = e.savepoints[:left] }
 
-// RollbackTo drops what came since the last savepoint that is left.
+// RollbackTo keeps the first left savepoints and discards the events that were added after the last of them.
 func (e *Events) RollbackTo(left int) {
 	e.Release(left)
 	e.list = e.list[:e.savepoints[left-1]]
 }
 
-// Len counts the events.
+// Len returns the number of events.
 func (e *Events) Len() int { return len(e.list) }
 
-// Truncate drops all events but the first n. No savepoint may have been made since there were n.
+// Truncate discards all but the first n events. No savepoint may have been created since the buffer had n events.
 func (e *Events) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
 
-// Take returns all events, without notifications that say what an earlier one says, and forgets them.
+// Take returns all events, omitting duplicate notifications, and empties the buffer.
 func (e *Events) Take() []Event {
 	list := e.list[:0]
 	seen := make(map[Event]bool)

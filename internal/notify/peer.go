@@ -9,10 +9,11 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// methodDeliver brings notifications to another node. On the wire: append only.
+// methodDeliver is the ID of the RPC that sends notifications to another node. It is part of the wire format and
+// must not change.
 const methodDeliver uint16 = 0x0601
 
-// delivery is some notifications of a node, of which the first has the number First.
+// delivery is a batch of consecutive notifications from one node. First is the sequence number of the first one.
 type delivery struct {
 	Incarnation uint64         `json:"incarnation"`
 	First       uint64         `json:"first"`
@@ -20,31 +21,31 @@ type delivery struct {
 }
 
 const (
-	// deliverAtOnce bounds the bytes of one delivery, maxQueued those that wait for a node: it has room for the
-	// largest transaction, and for what little others say.
+	// maxDeliveryBytes limits the size of one delivery. maxQueued limits the bytes that are queued for one node. It
+	// fits the largest possible transaction plus concurrent small sends.
 	deliverAtOnce  = 1 << 20
 	maxQueued      = 16 << 20
 	deliverTimeout = 2 * time.Second
 	deliverAgain   = 200 * time.Millisecond
 )
 
-// peer is another node, with what it has to be told.
+// peer holds the queue of outgoing notifications for another node.
 type peer struct {
 	node object.NodeID
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	queue        []Notification
 	bytes        int
-	last         uint64        // number of the last one in the queue
-	acknowledged chan struct{} // closed, and made anew, when some are acknowledged or the node is found silent
+	last         uint64        // sequence number of the last queued notification
+	acknowledged chan struct{} // closed and replaced after each delivery attempt
 	silent       bool
 	running      bool
 }
 
 func size(n *Notification) int { return eventBytes + len(n.Channel) + len(n.Payload) }
 
-// add queues notifications. It returns the number of the last. What there is no room for is dropped: the node will
-// see that by the numbers.
+// add queues notifications and returns the sequence number of the last one. If the queue overflows, add drops all
+// of it. The receiver detects that from the gap in the sequence numbers.
 func (p *peer) add(c *Channels, list []Notification) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +63,7 @@ func (p *peer) add(c *Channels, list []Notification) uint64 {
 	return p.last
 }
 
-// run delivers what is queued until nothing is left.
+// run sends the queued notifications until the queue is empty.
 func (p *peer) run(c *Channels) {
 	for {
 		p.mu.Lock()
@@ -82,7 +83,7 @@ func (p *peer) run(c *Channels) {
 		err := p.deliver(c, &d)
 		p.mu.Lock()
 		p.silent = err != nil
-		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // else they were dropped
+		if first := p.last - uint64(len(p.queue)) + 1; err == nil && first == d.First { // otherwise the queue has overflowed in the meantime
 			p.queue, p.bytes = p.queue[n:], p.bytes-bytes
 		}
 		close(p.acknowledged)
@@ -108,7 +109,7 @@ func (p *peer) deliver(c *Channels, d *delivery) error {
 	return err
 }
 
-// wait waits until the node has all up to a number, unless it does not answer.
+// wait blocks until the node has received all notifications up to number, the node is unreachable, or ctx is done.
 func (p *peer) wait(ctx context.Context, number uint64) {
 	for {
 		p.mu.Lock()

@@ -1,8 +1,7 @@
-// Package object names what ssmr keeps: objects, the partitions that own them,
-// and the counters that order what happens to them.
+// Package object defines the identifiers and version numbers that all other packages share: those of objects
+// (rows), tables, partitions, nodes, Raft groups, commands and transactions.
 //
-// It is the vocabulary that every other package shares. It holds types and no
-// behaviour beyond their encodings.
+// It contains only types and their encodings.
 package object
 
 import (
@@ -10,23 +9,24 @@ import (
 	"fmt"
 )
 
-// OID numbers what the catalog describes: a table, a schema, a policy. It is PostgreSQL's object
-// identifier, which clients ask by. All numbers of this kind, TableID and RoleID too, are drawn
-// from one sequence of the oracle's log, and never reused.
+// OID is PostgreSQL's object identifier, by which clients refer to catalog entries such as tables, schemas and
+// policies. OIDs, TableIDs and RoleIDs all come from one sequence that the oracle maintains in its log, and are
+// never reused.
 type OID uint32
 
-// TableID numbers what a table holds. TRUNCATE gives a table another one, and leaves its OID.
+// TableID identifies a table's contents, like PostgreSQL's relfilenode. TRUNCATE assigns a new TableID but keeps
+// the OID.
 type TableID uint32
 
 // RoleID is the OID of a role.
 type RoleID uint32
 
-// ID identifies an object: 4 bytes of table id, big endian, followed by the
-// primary key in the order-preserving encoding of internal/datum. Byte order is
-// key order. An ID is immutable and can be a map key.
+// ID identifies an object (a row). It consists of a 4-byte big-endian table ID followed by the primary key in the
+// order-preserving encoding of internal/datum, so IDs sort in key order. An ID is immutable and can be used as a
+// map key.
 type ID string
 
-// NewID joins a table and an encoded primary key.
+// NewID builds an ID from a table and an encoded primary key.
 func NewID(table TableID, key []byte) ID {
 	b := make([]byte, 4+len(key))
 	binary.BigEndian.PutUint32(b, uint32(table))
@@ -34,7 +34,7 @@ func NewID(table TableID, key []byte) ID {
 	return ID(b)
 }
 
-// Table returns the table of the object; 0 where the id is malformed.
+// Table returns the object's table, or 0 if the ID is malformed.
 func (id ID) Table() TableID {
 	if len(id) < 4 {
 		return 0
@@ -42,7 +42,7 @@ func (id ID) Table() TableID {
 	return TableID(id[0])<<24 | TableID(id[1])<<16 | TableID(id[2])<<8 | TableID(id[3])
 }
 
-// Key returns the encoded primary key; empty where the id is malformed.
+// Key returns the encoded primary key, or "" if the ID is malformed.
 func (id ID) Key() string {
 	if len(id) < 4 {
 		return ""
@@ -50,34 +50,34 @@ func (id ID) Key() string {
 	return string(id[4:])
 }
 
-// PartitionID numbers a partition, from 1. 0 means none.
+// PartitionID identifies a partition. IDs start at 1, and 0 means no partition.
 type PartitionID uint32
 
-// NodeID is the name of a node as the configuration gives it.
+// NodeID is the name of a node, as set in its configuration.
 type NodeID string
 
-// Slot is a share of the static placement: an object's home is
-// hash -> slot -> partition.
+// HashSlot is a hash bucket for static placement. An object's key hashes to a slot, and the slot maps to the
+// object's home partition.
 type Slot uint16
 
-// Slots is the number of slots. It is part of what is on disk.
+// NumHashSlots is the number of hash slots. It is part of the on-disk format.
 const Slots = 4096
 
-// LocationVersion orders the locations of an object. It is the index of the
-// oracle's log entry that assigned the location; 0 means unknown.
+// LocationVersion orders the successive locations of an object. It is the index of the oracle log entry that
+// assigned the location, or 0 if unknown.
 type LocationVersion uint64
 
-// Revision changes with every write of an object's value, and stays with the value
-// when the object moves: no two values that an id has ever had share one. It says
-// which entry of which partition's log wrote the value (NewRevision). 0 is none.
+// Revision identifies one written value of an object. Every write creates a new revision, a move preserves it, and
+// it never repeats for the same ID. It encodes the partition and log index of the write (see NewRevision). 0 means
+// no revision.
 type Revision uint64
 
-// NewRevision makes the revision of a value that a log entry of a partition has
-// written. staged says that it was staged by a transaction, in the entry that
-// prepared it: the same entry may have written the object before that.
+// NewRevision returns the revision of a value written by the given log entry of a partition. staged is true if the
+// entry prepared a transaction that staged the value. The flag is needed because the same log entry may also have
+// written the object directly.
 //
-// Bits, from the least: 20 of the partition, 1 of staged, 43 of the index. A cluster
-// can have 2^20 partitions.
+// From the least significant bit, a revision has 20 bits for the partition, 1 for staged and 43 for the index. This
+// limits a cluster to 2^20 partitions.
 func NewRevision(p PartitionID, index uint64, staged bool) Revision {
 	r := Revision(index)<<21 | Revision(p)&(1<<20-1)
 	if staged {
@@ -86,11 +86,11 @@ func NewRevision(p PartitionID, index uint64, staged bool) Revision {
 	return r
 }
 
-// SchemaVersion orders the descriptors of a table: the index of the oracle's
-// log entry that made the descriptor.
+// SchemaVersion orders the versions of a table descriptor. It is the index of the oracle log entry that created the
+// version.
 type SchemaVersion uint64
 
-// Location says which partition owns an object, and since which oracle entry.
+// Location is the partition that owns an object, together with the version of that assignment.
 type Location struct {
 	Partition PartitionID
 	Version   LocationVersion
@@ -99,52 +99,51 @@ type Location struct {
 // IsZero reports whether the location is unknown.
 func (l Location) IsZero() bool { return l == Location{} }
 
-// String prints the location as "p3@17".
+// String formats the location as partition and version, for example "p3@17".
 func (l Location) String() string { return fmt.Sprintf("p%d@%d", l.Partition, l.Version) }
 
-// GroupID numbers a Raft group: a log, and the replicas of the state machines whose
-// commands it orders.
+// RaftGroupID identifies a Raft group. A Raft group has one log, which orders the commands of one or more state
+// machines.
 type GroupID uint32
 
-// OracleGroup is the group that orders the oracle's commands.
+// OracleRaftGroup is the Raft group that orders the oracle's commands.
 const OracleGroup GroupID = 0
 
-// MachineID numbers a state machine, whatever group it is in. Machine 0 is the oracle,
-// which owns the directory and the catalog; a partition has its own number.
+// StateMachineID identifies a replicated state machine independently of its Raft group. ID 0 is the oracle, which
+// owns the location directory and the catalog. A partition's state machine uses the partition's ID.
 type MachineID uint32
 
-// OracleMachine is the oracle.
+// OracleMachine is the ID of the oracle's state machine.
 const OracleMachine MachineID = 0
 
-// Machine returns the state machine of a partition.
+// Machine returns the ID of the partition's state machine.
 func (p PartitionID) Machine() MachineID { return MachineID(p) }
 
-// CommandID identifies one attempt of a command, so that a group executes it at
-// most once however often it is sent. Sequences are counted per sending node
-// and group; Incarnation grows with every start of the node.
+// CommandID identifies one attempt of a command, so that a Raft group executes it at most once, however often it is
+// resent. Sequence is counted per sending node and Raft group. Incarnation increases each time the node starts.
 type CommandID struct {
 	Node        NodeID
 	Incarnation uint64
 	Sequence    uint64
 }
 
-// String prints the id as "node/incarnation/sequence".
+// String formats the ID as "node/incarnation/sequence".
 func (c CommandID) String() string {
 	return fmt.Sprintf("%s/%d/%d", c.Node, c.Incarnation, c.Sequence)
 }
 
-// TransactionID names one attempt of a transaction; an attempt that is made again
-// has another. Sequences are counted by the node that coordinates it.
+// TransactionID identifies one attempt of a transaction; a retry gets a new ID. Sequence is counted by the
+// coordinating node.
 type TransactionID struct {
 	Node        NodeID `json:"node"`
 	Incarnation uint64 `json:"incarnation"`
 	Sequence    uint64 `json:"sequence"`
 }
 
-// IsZero reports whether the id names nothing.
+// IsZero reports whether the ID is unset.
 func (t TransactionID) IsZero() bool { return t == TransactionID{} }
 
-// String prints the id as "node/incarnation/sequence".
+// String formats the ID as "node/incarnation/sequence".
 func (t TransactionID) String() string {
 	return fmt.Sprintf("%s/%d/%d", t.Node, t.Incarnation, t.Sequence)
 }

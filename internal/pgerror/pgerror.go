@@ -1,7 +1,7 @@
-// Package pgerror is the error that a client of the PostgreSQL protocol sees.
+// Package pgerror defines the errors that are sent to clients of the PostgreSQL protocol.
 //
-// An *Error is also data: a command that a partition refuses carries one in its
-// result, and it must come out equal on every replica.
+// An *Error is also data. If a partition rejects a command, the error is part of the command's result, so it must
+// be identical on every replica.
 package pgerror
 
 import (
@@ -17,9 +17,9 @@ type Error struct {
 	Message string `json:"message"`
 	Detail  string `json:"detail,omitempty"`
 	Hint    string `json:"hint,omitempty"`
-	// Position is the character in the statement, counted from 1; 0 means none.
+	// Position is the 1-based character offset of the error in the statement, or 0 if there is none.
 	Position int `json:"position,omitempty"`
-	// Where is the context, as "COPY t, line 3".
+	// Where is the error context, for example "COPY t, line 3".
 	Where string `json:"where,omitempty"`
 
 	Schema     string `json:"schema,omitempty"`
@@ -30,7 +30,8 @@ type Error struct {
 	Routine    string `json:"routine,omitempty"`
 }
 
-// New makes an error with a SQLSTATE and a formatted message.
+// New returns an error with a SQLSTATE and a formatted message. Long string arguments are truncated, and %q quotes
+// strings without escaping them, as PostgreSQL does.
 func New(code, format string, args ...any) *Error {
 	if len(args) == 0 {
 		return &Error{Code: code, Message: format}
@@ -39,11 +40,11 @@ func New(code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// maxQuoted bounds what an error quotes of a value: values may be as large as a client likes, and
-// errors are copied and kept in nobody's account.
+// maxArgBytes limits the length of a string argument in a message. Clients can send arbitrarily large values, and
+// errors are copied and retained without being charged to a memory account.
 const maxQuoted = 4 << 10
 
-// quote cuts long texts among the arguments of an error, and has %q quote them as PostgreSQL does.
+// prepareArgs truncates long strings among the format arguments and converts all strings to pgQuotedString.
 func quote(args []any) {
 	for i, a := range args {
 		if s, ok := a.(string); ok {
@@ -59,7 +60,7 @@ func quote(args []any) {
 	}
 }
 
-// quoted is a text that %q puts quotes around, and leaves as it is.
+// pgQuotedString is a string that %q wraps in double quotes without escaping it, as PostgreSQL does.
 type quoted string
 
 // Format implements fmt.Formatter.
@@ -71,13 +72,14 @@ func (q quoted) Format(f fmt.State, verb rune) {
 	fmt.Fprintf(f, fmt.FormatString(f, verb), string(q))
 }
 
-// Logged is what a client hears of an internal error, whose secrets stay in the server's log.
-func Logged() *Error { return New(InternalError, "internal error; the server's log says more") }
+// OpaqueInternal returns the error that a client receives for an internal failure. The details may be sensitive, so
+// they appear only in the server log.
+func Logged() *Error { return New(InternalError, "internal error; see the server log for details") }
 
 // Error returns the message with its SQLSTATE.
 func (e *Error) Error() string { return fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.Code) }
 
-// SQLState returns the SQLSTATE; the protocol layer finds it by errors.As.
+// SQLState returns the SQLSTATE. The protocol layer finds this method with errors.As.
 func (e *Error) SQLState() string { return e.Code }
 
 // WithDetail sets the detail and returns the error.
@@ -105,7 +107,7 @@ func (e *Error) At(position int) *Error {
 // As returns the *Error in err's chain, or nil.
 func As(err error) *Error {
 	if err == nil {
-		return nil // without the allocation that errors.As takes
+		return nil // avoids the allocation in errors.As
 	}
 	var e *Error
 	if errors.As(err, &e) {
@@ -114,25 +116,26 @@ func As(err error) *Error {
 	return nil
 }
 
-// NoLeader is the detail of errors that come from there.
-const NoLeader = "No leader answers for it: a majority of the nodes that hold it is down or cannot be reached."
+// NoLeaderDetail is the detail message of errors that are caused by a missing Raft leader.
+const NoLeader = "No leader is available: a majority of the nodes that hold its replicas are down or unreachable."
 
-// Unavailable is the error of what had no effect because no leader answers for it: 57P03. A
-// leader for a moment is waited for, so a majority is gone, or this node is cut off from it.
+// Unavailable returns the error (SQLSTATE 57P03) for a statement that had no effect because no Raft leader could be
+// reached. Callers first wait out a brief election, so this error means that a majority of the replicas is down or
+// cut off from this node.
 func Unavailable(what string) *Error {
 	return New(CannotConnectNow, "%s is not available", what).
 		WithDetail(NoLeader + " The statement took no effect.").
-		WithHint("SELECT * FROM ssmr.nodes tells which nodes this one reaches.")
+		WithHint("Run SELECT * FROM ssmr.nodes to see which nodes are reachable from this one.")
 }
 
-// NotSupported is the refusal of something that PostgreSQL has and ssmr does
-// not: 0A000, "<what> is not supported".
+// NotSupported returns the error for a PostgreSQL feature that ssmr lacks: SQLSTATE 0A000, "<feature> is not
+// supported".
 func NotSupported(format string, args ...any) *Error {
 	quote(args)
 	return New(FeatureNotSupported, "%s is not supported", fmt.Sprintf(format, args...))
 }
 
-// SQLSTATEs in use. Their names are those of PostgreSQL's appendix A.
+// The SQLSTATE codes that ssmr uses, named as in Appendix A of the PostgreSQL manual.
 const (
 	SuccessfulCompletion            = "00000"
 	Warning                         = "01000"

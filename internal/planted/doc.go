@@ -1,36 +1,34 @@
-// Package planted holds bugs that are planted to check the checkers of tests/fault.
+// Package planted injects deliberate bugs, to verify that the checkers in tests/fault detect them.
 //
-// A seam asks Is where a bug is planted. In every ordinary binary the answer is the
-// constant false, and the compiler removes the seam. In a binary with the build tag
-// planted it is true for the one bug that the environment variable FAULT_PLANT names.
+// Each injection point calls Is. In a normal build Is always returns false, so the compiler removes the faulty
+// code. With the build tag planted, Is returns true for the one bug that the environment variable FAULT_PLANT
+// names.
 //
 //	if planted.Is(planted.NoDedup) {
 //		verdict = fresh
 //	}
 package planted
 
-// Bug names a planted bug.
+// Bug is the name of a bug that can be injected.
 type Bug string
 
-// The bugs.
+// The bugs that can be injected.
 const (
-	// StaleRead has a follower answer a read without asking the leader whether it holds
-	// the same.
+	// StaleRead makes a follower answer a read without confirming with the leader that it is up to date.
 	StaleRead Bug = "stale-read"
-	// LostRelease has a transaction's locks stay when it has ended.
+	// LostRelease leaks a transaction's locks when the transaction ends.
 	LostRelease Bug = "lost-release"
-	// DoubleMove has an object that moves away stay where it was, too.
+	// DoubleMove leaves a copy of a moved object in its source partition.
 	DoubleMove Bug = "double-move"
-	// LeftEntry has an object that moves away leave its entries in local indexes behind.
+	// LeftEntry leaves the local index entries of a moved object in its source partition.
 	LeftEntry Bug = "left-entry"
-	// Duplicate has a transaction create an object that another has created since it found none, as if the entry of a
-	// unique index were not there.
+	// Duplicate lets a transaction create an object even though a concurrent transaction has created it first. This
+	// can violate a unique index.
 	Duplicate Bug = "duplicate"
-	// MissingPrepare has a transaction be committed although one participant has not
-	// prepared it.
+	// MissingPrepare commits a transaction that one participant has not prepared.
 	MissingPrepare Bug = "missing-prepare"
-	// DeadlyEntry has the process end when it executes a log entry with this name in it.
+	// DeadlyEntry crashes the process when it applies a log entry that contains the text "deadly-entry".
 	DeadlyEntry Bug = "deadly-entry"
-	// NoDedup has a command that was sent again be executed again.
+	// NoDedup executes a retried command a second time.
 	NoDedup Bug = "no-dedup"
 )

@@ -2,5 +2,5 @@
 
 package planted
 
-// Is reports whether a bug is planted: none is.
+// Is reports whether a bug is injected. Without the build tag planted, it always returns false.
 func Is(Bug) bool { return false }

@@ -6,5 +6,5 @@ import "os"
 
 var chosen = Bug(os.Getenv("FAULT_PLANT"))
 
-// Is reports whether a bug is planted.
+// Is reports whether FAULT_PLANT selects bug.
 func Is(bug Bug) bool { return bug == chosen }

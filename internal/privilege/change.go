@@ -7,19 +7,19 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Change is how GRANT and REVOKE change the lists of something, as PostgreSQL does it.
+// ACLEditor applies GRANT and REVOKE to the ACLs of one catalog object, following PostgreSQL's rules.
 type Change struct {
-	// Owner is whose it is. An owner may always give everything.
+	// Owner is the role that owns the object. The owner implicitly holds all grant options.
 	Owner object.RoleID
-	// Has reports whether a role has the privileges of another one.
+	// HasPrivilegesOf reports whether the first role has the privileges of the second.
 	Has func(role, of object.RoleID) bool
-	// Cascade has a REVOKE also take what the grantee has given to others by what it loses;
-	// where it has, it is refused otherwise (2BP01).
+	// Cascade makes a REVOKE also remove the privileges that the grantee passed on using a revoked grant option.
+	// Without it, the REVOKE fails with SQLSTATE 2BP01 if there are any.
 	Cascade bool
 }
 
-// Apply returns a list as a GRANT or REVOKE of an item's rights leaves it. option is WITH GRANT
-// OPTION, or GRANT OPTION FOR.
+// Apply returns a copy of l with the item's privileges granted or revoked. option stands for WITH GRANT OPTION in a
+// grant, and for GRANT OPTION FOR in a revoke.
 func (c *Change) Apply(l List, it Item, revoke, option bool) (List, *pgerror.Error) {
 	if revoke || option {
 		it.Grantable = it.Rights
@@ -33,7 +33,7 @@ func (c *Change) Apply(l List, it Item, revoke, option bool) (List, *pgerror.Err
 	return c.Revoke(l, it)
 }
 
-// Grant returns a list with the rights of an item.
+// Grant returns a copy of l with the item's privileges and grant options added.
 func (c *Change) Grant(l List, it Item) (List, *pgerror.Error) {
 	if it.Grantable != 0 {
 		if it.Grantee == Public {
@@ -46,7 +46,7 @@ func (c *Change) Grant(l List, it Item) (List, *pgerror.Error) {
 	return slices.Clone(l).With(it), nil
 }
 
-// With adds the rights of an item to a list that is the caller's own.
+// With adds the item's privileges to l and returns the result. It modifies l, so l must not be shared.
 func (l List) With(it Item) List {
 	i := l.find(it.Grantee, it.Grantor)
 	if i < 0 {
@@ -57,12 +57,12 @@ func (l List) With(it Item) List {
 	return l
 }
 
-// Revoke returns a list without the rights of an item, and without its options to give them.
+// Revoke returns a copy of l with the item's privileges and grant options removed.
 func (c *Change) Revoke(l List, it Item) (List, *pgerror.Error) {
 	return c.take(slices.Clone(l), it)
 }
 
-// take is Revoke in a list that is the caller's own.
+// revokeInPlace is like Revoke, but modifies l.
 func (c *Change) take(l List, it Item) (List, *pgerror.Error) {
 	i := l.find(it.Grantee, it.Grantor)
 	if i < 0 {
@@ -92,7 +92,8 @@ func (c *Change) take(l List, it Item) (List, *pgerror.Error) {
 	}
 }
 
-// options are the rights that a role may give to others.
+// effectiveGrantOptions returns the privileges that a role may grant to others, including through ownership and
+// role membership.
 func (c *Change) options(l List, role object.RoleID) (all Set) {
 	if c.Has(role, c.Owner) {
 		return ^Set(0)
@@ -105,8 +106,7 @@ func (c *Change) options(l List, role object.RoleID) (all Set) {
 	return all
 }
 
-// circular reports whether the grantor could not give an item's options without what the grantee
-// has given it.
+// isCircularGrant reports whether the grantor holds the item's grant options only through the grantee.
 func (c *Change) circular(l List, it Item) bool {
 	if it.Grantor == c.Owner {
 		return false
@@ -122,12 +122,12 @@ func (c *Change) circular(l List, it Item) bool {
 	}
 }
 
-// find returns the index of what one role has given another; -1: nothing.
+// find returns the index of the item for a grantee and grantor, or -1 if there is none.
 func (l List) find(grantee, grantor object.RoleID) int {
 	return slices.IndexFunc(l, func(it Item) bool { return it.Grantee == grantee && it.Grantor == grantor })
 }
 
-// Options are the rights that a role was itself given with the option to give them on.
+// GrantOptions returns the privileges that were granted directly to a role WITH GRANT OPTION.
 func (l List) Options(role object.RoleID) (all Set) {
 	for i := range l {
 		if l[i].Grantee == role && role != Public {

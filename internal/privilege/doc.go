@@ -1,3 +1,3 @@
-// Package privilege holds what roles may do with an object of the catalog: sets of
-// rights, and lists of who was given which by whom, as PostgreSQL has them.
+// Package privilege implements PostgreSQL-style privileges on catalog objects: sets of privileges, access control
+// lists (ACLs), and the rules by which GRANT and REVOKE change them.
 package privilege

@@ -9,19 +9,19 @@ import (
 // Public is the grantee that stands for every role.
 const Public object.RoleID = 0
 
-// Item is what one role has given another.
+// ACLItem holds the privileges that one role has granted to another, like PostgreSQL's aclitem.
 type Item struct {
-	Grantee object.RoleID `json:"grantee,omitempty"` // or Public
+	Grantee object.RoleID `json:"grantee,omitempty"` // a role, or Public
 	Grantor object.RoleID `json:"grantor"`
 	Rights  Set           `json:"rights"`
-	// Grantable are those of Rights that the grantee may give to others.
+	// Grantable is the subset of Rights that the grantee may grant to others.
 	Grantable Set `json:"grantable,omitempty"`
 }
 
-// List is an access control list. A list that others can see is never changed.
+// ACL is an access control list. A shared ACL must never be modified.
 type List []Item
 
-// Of returns the privileges that are given to Public, or to a role that has reports.
+// PrivilegesOf returns the privileges that are granted to Public or to any role for which has returns true.
 func (l List) Of(has func(object.RoleID) bool) (all Set) {
 	for i := range l {
 		if it := &l[i]; it.Grantee == Public || has(it.Grantee) {
@@ -31,7 +31,7 @@ func (l List) Of(has func(object.RoleID) bool) (all Set) {
 	return all
 }
 
-// Mentions reports whether the list names a role.
+// Mentions reports whether a role appears in the list as a grantee or grantor.
 func (l List) Mentions(role object.RoleID) bool {
 	for i := range l {
 		if l[i].Grantee == role || l[i].Grantor == role {
@@ -41,8 +41,8 @@ func (l List) Mentions(role object.RoleID) bool {
 	return false
 }
 
-// Text writes an item as PostgreSQL does: "grantee=rights/grantor", with a star behind each
-// right that the grantee may give to others.
+// Text formats the item as PostgreSQL does: "grantee=privileges/grantor", with an asterisk after each privilege
+// that has the grant option.
 func (it *Item) Text(name func(object.RoleID) string) string {
 	var b strings.Builder
 	if it.Grantee != Public {
@@ -62,7 +62,7 @@ func (it *Item) Text(name func(object.RoleID) string) string {
 	return b.String()
 }
 
-// quote writes a role's name as PostgreSQL does in an item.
+// quote quotes a role name if necessary, as PostgreSQL does in an aclitem.
 func quote(name string) string {
 	for i := range len(name) {
 		c := name[i]
@@ -73,7 +73,7 @@ func quote(name string) string {
 	return name
 }
 
-// ReadItem reads what Text writes; role finds a role by its name.
+// ParseACLItem parses the output of ACLItem.Text. role resolves a role name to its ID.
 func ReadItem(text string, role func(name string) object.RoleID) (it Item) {
 	grantee, rest := cutName(text)
 	if grantee != "" {
@@ -96,7 +96,7 @@ func ReadItem(text string, role func(name string) object.RoleID) (it Item) {
 	return it
 }
 
-// cutName reads a name that quote has written.
+// cutName parses a possibly quoted role name at the start of s, and returns it and the rest of s.
 func cutName(s string) (name, rest string) {
 	if !strings.HasPrefix(s, `"`) {
 		end := max(strings.IndexByte(s, '='), 0)
@@ -115,8 +115,7 @@ func cutName(s string) (name, rest string) {
 	}
 }
 
-// Replace returns the list with one role in the place of another, as when what it is about gets
-// a new owner.
+// ReplaceRole returns a copy of l with one role substituted for another, as is needed when an object changes owner.
 func (l List) Replace(old, by object.RoleID) List {
 	if l == nil {
 		return nil
@@ -134,7 +133,7 @@ func (l List) Replace(old, by object.RoleID) List {
 	return next
 }
 
-// Without returns the list without what a role has, and what it has given.
+// WithoutRole returns a copy of l without the items in which the role is the grantee or the grantor.
 func (l List) Without(role object.RoleID) List {
 	if l == nil {
 		return nil

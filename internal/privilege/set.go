@@ -5,8 +5,8 @@ import "strings"
 // Set is a set of privileges.
 type Set uint32
 
-// The privileges: PostgreSQL's, and what is ssmr's own behind them. They are on disk: append
-// only.
+// The privileges: first PostgreSQL's, then those specific to ssmr. The values are stored on disk, so add new ones
+// only at the end.
 const (
 	Insert Set = 1 << iota
 	Select
@@ -22,10 +22,10 @@ const (
 	Connect
 	SetParameter
 	AlterSystem
-	Move // of a table's objects, to other partitions
+	Move // move a table's rows to other partitions
 )
 
-// described are the privileges in the order in which PostgreSQL writes them.
+// privilegeNames lists each privilege's ACL letter and SQL keyword, in the order in which PostgreSQL prints them.
 var described = []struct {
 	set    Set
 	letter byte
@@ -37,7 +37,7 @@ var described = []struct {
 	{SetParameter, 's', "SET"}, {AlterSystem, 'A', "ALTER SYSTEM"}, {Move, 'M', "MOVE"},
 }
 
-// String lists the privileges by the words of GRANT.
+// String returns the SQL keywords of the privileges, separated by commas.
 func (s Set) String() string {
 	var words []string
 	for _, d := range described {
@@ -48,7 +48,7 @@ func (s Set) String() string {
 	return strings.Join(words, ", ")
 }
 
-// Parse finds the privilege that a word of GRANT means, in capitals; 0 if there is none.
+// Parse returns the privilege for an upper-case SQL keyword, or 0 if there is none.
 func Parse(word string) Set {
 	for _, d := range described {
 		if d.name == word {
@@ -58,7 +58,7 @@ func Parse(word string) Set {
 	return 0
 }
 
-// Each returns the privileges of the set, one by one.
+// Each returns the individual privileges in the set.
 func (s Set) Each() (list []Set) {
 	for _, d := range described {
 		if s&d.set != 0 {

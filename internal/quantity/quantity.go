@@ -1,4 +1,4 @@
-// Package quantity reads numbers with PostgreSQL's units: "10GB", "1.5 min".
+// Package quantity parses numbers with PostgreSQL's units, such as "10GB" and "1.5 min".
 package quantity
 
 import (
@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Units are units of one dimension.
+// Units is the set of units for one dimension, such as memory or time.
 type Units struct {
-	factors map[string]float64 // of each unit, in terms of the smallest
+	factors map[string]float64 // size of each unit as a multiple of the smallest
 	hint    string
 }
 
-// Bytes are the units of memory, Time those of time.
+// Bytes holds the memory units, and Time holds the time units.
 var (
 	Bytes = Units{
 		factors: map[string]float64{"B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40},
@@ -24,16 +24,15 @@ var (
 	}
 )
 
-// Factor is how much of base one unit is; false where one of them does not exist.
+// Factor returns the size of unit as a multiple of base. It returns false if either unit is unknown.
 func (u Units) Factor(unit, base string) (float64, bool) {
 	f, ok := u.factors[unit]
 	b := u.factors[base]
 	return f / b, ok && b > 0
 }
 
-// Parse reads a decimal number that may be followed by a unit, and returns it in
-// terms of base, which is also the unit where none was written. ok is false for
-// anything else; hint then says which units there are, where that is the reason.
+// Parse parses a decimal number with an optional unit and converts it to the unit base, which is also the default
+// unit. ok is false if value is invalid. If the unit is unknown, hint lists the valid units.
 func (u Units) Parse(value, base string) (n float64, hint string, ok bool) {
 	v := strings.TrimSpace(value)
 	end := len(v)

@@ -8,40 +8,40 @@ import (
 	"unicode/utf8"
 )
 
-// automaton follows the matches of a program in a text. A state is the set of instructions at which matches may
-// be. It is made when it is first met, and keeps where each character leads: most characters take one step,
-// however large the expression is. What states there are depends on the expression and the text alone.
+// automaton is a lazily built DFA for a program. Each state is a set of program instructions. A state is created
+// when it is first reached, and caches its transitions. Most characters therefore cost one lookup, however large
+// the pattern is. The set of states depends only on the pattern and the input.
 type automaton struct {
 	search   *search
 	prog     *program
-	anywhere bool // a match may begin at each character
+	anywhere bool // a match may start at any position
 	known    map[string]*state
-	key      []byte // of the state that is looked up
-	size     int    // of what is known, in bytes
+	key      []byte // scratch buffer for a key of states
+	size     int    // memory used by the cached states, in bytes
 
-	seen    []uint32 // the round in which an instruction was seen last
+	seen    []uint32 // for each instruction, the last round that visited it
 	round   uint32
-	visited int64    // instructions in this step
-	list    []uint32 // those that read a character
+	visited int64    // number of instructions visited in the current step
+	list    []uint32 // character-consuming instructions reached in the current step
 }
 
 type state struct {
-	matched bool     // a match ends before the last character
-	at      []uint32 // instructions to go on from
-	before  rune     // stands for the last character where conditions look at it
+	matched bool     // a match ends just before the last consumed character
+	at      []uint32 // instructions from which matching continues
+	before  rune     // representative of the previous character's class, for assertions
 	ascii   [utf8.RuneSelf]*state
 	others  map[rune]*state
 }
 
 const (
-	// maxStates is the size of the states that an automaton keeps. Beyond it, it forgets
-	// them all and makes again those that it meets.
+	// maxStateCacheBytes limits the memory of an automaton's cached states. Beyond it, the cache is cleared and
+	// states are rebuilt on demand.
 	maxStates = 4 << 20
-	// stateBytes is about the size of a state without its instructions.
+	// stateBytes is the approximate size of a state, excluding its instruction list.
 	stateBytes = 8*utf8.RuneSelf + 256
 )
 
-// automaton returns the one that begins where it is told.
+// automaton returns the anchored automaton for p, creating it if necessary.
 func (m *search) automaton(p *program) *automaton {
 	a := m.automata[p]
 	if a == nil {
@@ -62,7 +62,7 @@ func (m *search) newAutomaton(p *program) *automaton {
 	return &automaton{search: m, prog: p, known: map[string]*state{}, seen: make([]uint32, len(p.Inst))}
 }
 
-// begin is the state at a place.
+// startState returns the initial state for matching at offset at.
 func (a *automaton) begin(at int) *state {
 	before := rune(-1)
 	if at > 0 {
@@ -74,7 +74,8 @@ func (a *automaton) begin(at int) *state {
 	return a.state([]uint32{uint32(a.prog.Start)}, before, false)
 }
 
-// end returns where a match ends that begins at a place: the first or the last end from least to most; -1: none.
+// matchEnd returns the end of a match that starts at begin and ends between least and most, or -1 if there is none.
+// It returns the shortest match if first is set, and otherwise the longest.
 func (a *automaton) end(begin, least, most int, first bool) int {
 	found := -1
 	s := a.begin(begin)
@@ -93,7 +94,7 @@ func (a *automaton) end(begin, least, most int, first bool) int {
 	return found
 }
 
-// again returns the end that end would have returned if there were not the last one.
+// nextMatchEnd returns the next candidate after last in matchEnd's order of preference, or -1 if there is none.
 func (a *automaton) again(begin, last, most int, first bool) int {
 	switch {
 	case first && last < most:
@@ -104,7 +105,7 @@ func (a *automaton) again(begin, last, most int, first bool) int {
 	return -1
 }
 
-// step finds where the character at a place leads, -1 for the end of the text.
+// step returns the state after consuming r at offset at. r is -1 at the end of the input.
 func (a *automaton) step(from *state, r rune, at int) *state {
 	if r >= 0 && r < utf8.RuneSelf {
 		if next := from.ascii[r]; next != nil {
@@ -130,7 +131,7 @@ func (a *automaton) step(from *state, r rune, at int) *state {
 	slices.Sort(next)
 	to := a.state(next, r, matched)
 	if a.prog.around {
-		return to // the same character may lead elsewhere at another place
+		return to // not cached: with lookaround, the transition depends on the position
 	}
 	if r >= 0 && r < utf8.RuneSelf {
 		from.ascii[r] = to
@@ -144,7 +145,7 @@ func (a *automaton) step(from *state, r rune, at int) *state {
 	return to
 }
 
-// first reports whether an instruction is seen for the first time in this round.
+// firstVisit marks an instruction as visited, and reports whether this is its first visit in the current round.
 func (a *automaton) first(pc uint32) bool {
 	a.visited++
 	seen := a.seen[pc] == a.round
@@ -152,8 +153,8 @@ func (a *automaton) first(pc uint32) bool {
 	return !seen
 }
 
-// follow lists the instructions that read a character next, and reports whether a match ends at a place, which is
-// between two characters.
+// follow follows the empty transitions from pc and adds the character-consuming instructions that it reaches to
+// a.list. It reports whether a match ends at offset at, which lies between the characters before and after.
 func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 	for a.first(pc) {
 		i := &a.prog.Inst[pc]
@@ -170,7 +171,7 @@ func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 				return match
 			}
 			pc = i.Out
-		case syntax.InstCapture: // an empty group stands for a condition
+		case syntax.InstCapture: // an empty capture group is a placeholder for an assertion
 			if i.Arg >= 2 && i.Arg%2 == 0 && !a.search.holds(&a.prog.conditions[i.Arg/2-1], before, after, at) {
 				return match
 			}
@@ -187,7 +188,7 @@ func (a *automaton) follow(pc uint32, before, after rune, at int) (match bool) {
 
 func wordRune(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) }
 
-// state returns the state of a set of instructions behind a character.
+// state returns the cached state for a set of instructions and the preceding character, creating it if necessary.
 func (a *automaton) state(at []uint32, before rune, matched bool) *state {
 	switch {
 	case before < 0 || before == '\n':

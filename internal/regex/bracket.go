@@ -103,7 +103,7 @@ func (p *parser) bracketChar() (rune, error) {
 	return r, nil
 }
 
-// posixClass is the content of a Go class for [:name:]; "" for unknown names.
+// posixClass translates [:name:] to the contents of a Go character class. It returns "" for an unknown name.
 func posixClass(name string) string {
 	switch name {
 	case "alpha":

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// maxPattern bounds the length of a regular expression.
+	// maxPattern limits the length of a pattern, in bytes.
 	maxPattern = 4096
-	// maxInstructions bounds what a regular expression is compiled to.
+	// maxInstructions limits the total size of a pattern's compiled programs.
 	maxInstructions = 20_000
 )
 
-// Compile reads a regular expression and its flags, which are letters as PostgreSQL has them but for g. What is
-// wrong is 2201B, and what is not supported 0A000.
+// Compile compiles a regular expression. flags holds PostgreSQL's option letters, except for g. An invalid pattern
+// is a 2201B error, and an unsupported one is a 0A000 error.
 func Compile(source, flags string) (*Regexp, error) {
 	if len(source) > maxPattern {
 		return nil, pgerror.NotSupported("a regular expression of more than %d bytes", maxPattern)
@@ -47,7 +47,7 @@ func Compile(source, flags string) (*Regexp, error) {
 	return re, nil
 }
 
-// mode begins a group with the options, in Go's syntax.
+// mode returns the opening of a Go regexp group that sets the parser's options, such as "(?is:".
 func (p *parser) mode() string {
 	on, off := "", ""
 	if p.fold {
@@ -64,13 +64,14 @@ func (p *parser) mode() string {
 	return "(?" + on + off + ":"
 }
 
-// compiler makes the programs of nodes.
+// compiler compiles syntax tree nodes to programs.
 type compiler struct {
 	mode string
-	size int // instructions of all
+	size int // total number of instructions so far
 }
 
-// node compiles a node, and what is within, if the groups of a match are looked for.
+// node compiles n. It also compiles the children if they are needed to check back-references, or to locate capture
+// groups when dissected is set.
 func (c *compiler) node(n *node, dissected bool) error {
 	if n.prog == nil {
 		var err error
@@ -89,11 +90,11 @@ func (c *compiler) node(n *node, dissected bool) error {
 	return nil
 }
 
-// program is what a search runs.
+// compiledProgram is the compiled form of a node, which an automaton executes.
 type program struct {
 	*syntax.Prog
 	conditions []condition
-	around     bool // whether conditions look at more than the neighbours of a place
+	around     bool // true if any assertion is a lookahead or lookbehind
 }
 
 func (c *compiler) program(n *node) (*program, error) {
@@ -119,8 +120,7 @@ func (c *compiler) program(n *node) (*program, error) {
 	return p, nil
 }
 
-// instructions is about how many instructions an expression takes, with its repetitions
-// written out.
+// instructions estimates the number of instructions for re, with its repetitions expanded.
 func instructions(re *syntax.Regexp) int {
 	n := 2 + len(re.Rune)/64
 	if re.Op == syntax.OpLiteral {
@@ -135,7 +135,7 @@ func instructions(re *syntax.Regexp) int {
 	return min(n, 2*maxInstructions)
 }
 
-// repeat writes a repetition in Go's syntax.
+// repeat returns the Go syntax for a bounded or unbounded repetition of text.
 func repeat(text string, least, most int) string {
 	if most == 0 {
 		return ""

@@ -1,6 +1,6 @@
 package regex
 
-// holds reports whether a condition holds at a place, which is between two characters.
+// holds reports whether an assertion is true at offset at, which lies between the characters before and after.
 func (m *search) holds(c *condition, before, after rune, at int) bool {
 	begins, ends := before < 0 || !wordRune(before), after < 0 || !wordRune(after)
 	switch {
@@ -18,14 +18,14 @@ func (m *search) holds(c *condition, before, after rune, at int) bool {
 	return m.automaton(c.around.prog).end(at, at, len(m.text), true) >= 0 != c.not
 }
 
-// cursor is how far the text was read for a condition about what is behind.
+// lookbehindCursor records how far the input has been scanned for a lookbehind assertion.
 type cursor struct {
 	automaton *automaton
 	state     *state
 	at        int
 }
 
-// behind reports whether a match of a node ends at a place.
+// lookbehind reports whether a match of n ends at offset at.
 func (m *search) behind(n *node, at int) bool {
 	c := m.cursors[n]
 	if c == nil || c.at > at {

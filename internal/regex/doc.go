@@ -1,20 +1,20 @@
-// Package regex has PostgreSQL's advanced regular expressions (ARE), for texts and expressions that nobody
-// vouches for.
+// Package regex implements PostgreSQL's advanced regular expressions (AREs). It is safe to use on untrusted
+// patterns and input.
 //
 //	re, err := regex.Compile("^(a|b)+", "i")
-//	found, err := re.Matches(work, text)
+//	found, err := re.Matches(budget, text)
 //
-// Compile translates an expression into the syntax of Go's package regexp, which searches short texts. A long one
-// is searched here: the time is linear in the text, the search spends for what it does, and ends where Work says
-// so. What the standard library cannot express is refused with 0A000.
+// Compile translates a pattern into a program of Go's regexp/syntax package. A search runs that program as a lazily
+// built DFA, so one scan takes time linear in the input. The search charges its work and memory to a Budget, which
+// can stop it. Unsupported features are rejected with 0A000.
 package regex
 
-// Work is what a search spends from. Where Spend or Reserve fail, the search ends with their error.
+// Budget limits the work and memory of a search. If Spend or Reserve fails, the search ends with that error.
 type Work interface {
-	// Spend counts work that is about to be done, in units of about a byte that is read.
+	// Spend charges for work that is about to be done. One unit is roughly the cost of reading one byte.
 	Spend(units int64) error
-	// Reserve asks for memory before it is taken.
+	// Reserve reserves memory before it is allocated.
 	Reserve(bytes int64) error
-	// Index is strings.Index; it returns -1 as well where the search has to end.
+	// Index is like strings.Index, but also returns -1 if the search must stop.
 	Index(s, sub string) int
 }

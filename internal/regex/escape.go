@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// The classes that escapes stand for.
+// The character classes for \d, \s and \w, in Go syntax.
 const (
 	classDigit = `\p{Nd}`
 	classSpace = `\s\v`
@@ -24,7 +24,7 @@ func classOf(c byte) string {
 	return classWord
 }
 
-// escape reads a backslash and what follows.
+// escape parses a backslash escape.
 func (p *parser) escape() (*node, error) {
 	if len(p.src) < 2 {
 		return nil, invalid("invalid escape \\ sequence")
@@ -61,7 +61,7 @@ func (p *parser) escape() (*node, error) {
 	return p.plain(regexp.QuoteMeta(string(r)))
 }
 
-// escapedChar reads an escape that stands for one character.
+// escapedChar parses an escape that denotes a single character.
 func (p *parser) escapedChar() (rune, error) {
 	c := p.src[1]
 	if i := strings.IndexByte("abBefnrtv", c); i >= 0 {
@@ -89,7 +89,7 @@ func (p *parser) escapedChar() (rune, error) {
 	return r, nil
 }
 
-// number reads a character's number of least to most digits, which begin at a place.
+// number parses the code point of a character, which starts at offset at and has from least to most digits.
 func (p *parser) number(at, least, most, base int) (rune, error) {
 	s, n := p.src[at:], 0
 	for n < most && n < len(s) && strings.IndexByte("0123456789abcdefABCDEF"[:min(22, base+6*(base/16))], s[n]) >= 0 {

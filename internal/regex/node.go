@@ -6,28 +6,28 @@ import (
 	"strings"
 )
 
-// node is a part of a regular expression. Its text matches the same in the syntax of package regexp/syntax, or
-// more where there are back-references.
+// syntaxNode is a subexpression of a pattern. Its text is an equivalent pattern in the syntax of regexp/syntax. If
+// the node has back-references, text matches a superset.
 type node struct {
 	kind kind
 	kids []*node
 	text string
-	// conditions are what the empty groups in text stand for, in their order.
+	// assertions lists, in order, the assertions that the empty groups in text stand for.
 	conditions  []condition
 	flags       flags
-	leads       flags // what a branch prefers that begins with it
-	apart       bool  // in parentheses: it is not one with what stands beside it
-	least, most int   // repetitions; -1: any number
+	leads       flags // greediness that this node imposes on a branch that starts with it
+	apart       bool  // was in parentheses, so it is not merged with its neighbors
+	least, most int   // repetition bounds; maxRepeat is -1 if unbounded
 	group       int
-	// low and high are the groups within: from low on, below high.
+	// The capture groups inside this node have the numbers [firstGroup, endGroup).
 	low, high int
-	prog      *program // where a search needs it
+	prog      *program // set only if a search needs it
 }
 
 type kind uint8
 
 const (
-	plain kind = iota // nothing within has to be told apart
+	plain kind = iota // a leaf whose inner structure does not matter for captures
 	concatenated
 	alternative
 	repeated
@@ -35,29 +35,28 @@ const (
 	referred
 )
 
-// condition holds at some places of a text: at the bounds of words, or where an expression matches what is
-// ahead or behind.
+// assertion is a zero-width constraint: a word boundary, a lookahead or a lookbehind.
 type condition struct {
-	word   byte // the letter of the escape
+	word   byte // letter of the word boundary escape: m, M, y or Y
 	around *node
 	behind bool
 	not    bool
 }
 
-// flags say what a node prefers, and what has to be known of it.
+// nodeFlags records a node's greediness and whether it contains captures or back-references.
 type flags uint8
 
 const (
-	longest  flags = 1 << iota // it takes as much as it can
-	shortest                   // it takes as little as it can
-	mixed                      // it has parts of both kinds
+	longest  flags = 1 << iota // greedy: prefers the longest match
+	shortest                   // non-greedy: prefers the shortest match
+	mixed                      // contains both greedy and non-greedy parts
 	captures
 	refers
 )
 
 const preference = longest | shortest
 
-// within is what a part tells the whole.
+// propagated returns the flags that a node passes up to its parent.
 func (f flags) within() flags {
 	if f&preference == preference {
 		f |= mixed
@@ -65,7 +64,8 @@ func (f flags) within() flags {
 	return f &^ preference
 }
 
-// with joins the flags of neighbours: the preference is the first one's that has one.
+// with combines the flags of two adjacent nodes. The first node that has a greediness determines that of the
+// result.
 func (f flags) with(next flags) flags {
 	prefer := f & preference
 	if prefer == 0 {
@@ -74,10 +74,10 @@ func (f flags) with(next flags) flags {
 	return (f | next).within() | prefer
 }
 
-// simple reports whether parts have not to be told apart.
+// simple reports whether a node can be matched as a unit, without dividing the match among its parts.
 func (f flags) simple() bool { return f&(mixed|captures|refers) == 0 }
 
-// maxText bounds the texts of all nodes of an expression.
+// maxText limits the total length of the text of all nodes in a pattern.
 const maxText = 1 << 20
 
 func (p *parser) node(n *node) (*node, error) {
@@ -100,7 +100,7 @@ func (p *parser) node(n *node) (*node, error) {
 
 func (p *parser) plain(text string) (*node, error) { return p.node(&node{text: text}) }
 
-// join makes one node of neighbours that are not told apart.
+// join merges adjacent nodes into one plain node.
 func (p *parser) join(list []*node, f flags) (*node, error) {
 	n := &node{flags: f}
 	var text strings.Builder
@@ -112,13 +112,13 @@ func (p *parser) join(list []*node, f flags) (*node, error) {
 	return p.node(n)
 }
 
-// pair makes a node of two neighbours. The first one takes what it prefers, and the second the rest.
+// pair concatenates two nodes. The first matches according to its greediness, and the second matches the rest.
 func (p *parser) pair(first, second *node, f flags) (*node, error) {
 	return p.node(&node{kind: concatenated, kids: []*node{first, second}, text: first.text + second.text,
 		conditions: append(slices.Clip(first.conditions), second.conditions...), flags: f})
 }
 
-// concatenation makes a branch. Simple atoms that stand together and prefer the same are one.
+// concatenation builds a branch. It merges adjacent simple atoms that have the same greediness.
 func (p *parser) concatenation(list []*node) (*node, error) {
 	run, f := 0, flags(0)
 	for run < len(list) && list[run].kind == plain && !list[run].apart && (f | list[run].flags).within().simple() {
@@ -167,7 +167,7 @@ func (p *parser) alternation(list []*node) (*node, error) {
 	return p.node(n)
 }
 
-// repetition repeats a node at least and at most so often; -1: any number of times.
+// repetition builds a node that repeats n from least to most times. most is -1 if unbounded.
 func (p *parser) repetition(n *node, least, most int, prefer flags) (*node, error) {
 	if most == 0 {
 		return nil, nil
@@ -189,7 +189,7 @@ func (p *parser) repetition(n *node, least, most int, prefer flags) (*node, erro
 		return &once, nil
 	case n.flags&(captures|refers) == 0:
 		return p.node(&node{text: repeat(n.text, least, most), conditions: n.conditions, flags: f, apart: n.apart})
-	case least > 0 && n.flags&refers == 0: // only what the last one captures is told
+	case least > 0 && n.flags&refers == 0: // only the last iteration's captures are reported
 		if most > 0 {
 			most--
 		}
@@ -206,7 +206,8 @@ func (p *parser) repetition(n *node, least, most int, prefer flags) (*node, erro
 		flags: f, least: least, most: most})
 }
 
-// reference is a back-reference to a group. Its text is that of the group without what has to hold around it there.
+// reference builds a back-reference. Its text is the referenced group's pattern without assertions, because they
+// need not hold at the reference.
 func (p *parser) reference(group int) (*node, error) {
 	if group > len(p.groups) || p.groups[group-1] == nil || p.inside > 0 {
 		return nil, invalid("invalid backreference number")
@@ -219,7 +220,7 @@ func (p *parser) reference(group int) (*node, error) {
 	return p.node(&node{kind: referred, text: "(?:" + parsed.String() + ")", flags: refers, group: group, least: 1, most: 1})
 }
 
-// unconditional takes everything from an expression that reads no character.
+// stripAssertions removes the anchors and assertion placeholders from re.
 func unconditional(re *syntax.Regexp) {
 	switch re.Op {
 	case syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText, syntax.OpCapture:

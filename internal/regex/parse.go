@@ -9,21 +9,21 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// parser reads a PostgreSQL regular expression.
+// parser parses a PostgreSQL regular expression.
 type parser struct {
 	src    string
-	open   int     // parentheses
-	groups []*node // that were begun; nil until they are complete
-	inside int     // constraints: their parentheses capture nothing
-	size   int     // bytes of all texts that were made
+	open   int     // number of open parentheses
+	groups []*node // capture groups opened so far; nil until the group is closed
+	inside int     // number of open lookarounds, inside which parentheses do not capture
+	size   int     // total length of the text of all nodes
 
 	fold, newlineDot, newlineAnchor, expanded, literal bool
 }
 
-// maxRepeat is PostgreSQL's greatest count of a bound.
+// maxRepeat is the largest count that PostgreSQL allows in a bound {m,n}.
 const maxRepeat = 255
 
-// options reads the letters of a flags argument, or of (?...) in front.
+// options applies the option letters of a flags argument or of a leading (?...).
 func (p *parser) options(flags string) error {
 	for _, r := range flags {
 		switch r {
@@ -54,7 +54,7 @@ func (p *parser) options(flags string) error {
 	return nil
 }
 
-// prefix reads a director (***: or ***=) and embedded options.
+// prefix parses a leading director (***: or ***=) and embedded options.
 func (p *parser) prefix() error {
 	if p.literal {
 		return nil
@@ -82,7 +82,7 @@ func (p *parser) prefix() error {
 	return nil
 }
 
-// alternatives reads branches with | between them.
+// alternatives parses branches separated by |.
 func (p *parser) alternatives() (*node, error) {
 	var list []*node
 	for {
@@ -99,7 +99,7 @@ func (p *parser) alternatives() (*node, error) {
 	}
 }
 
-// branch reads atoms, with their quantifiers, up to | or a closing parenthesis.
+// branch parses quantified atoms up to a | or a closing parenthesis.
 func (p *parser) branch() (*node, error) {
 	var list []*node
 	for {
@@ -126,7 +126,7 @@ func (p *parser) branch() (*node, error) {
 	}
 }
 
-// skip goes over white space and comments, which the expanded syntax has.
+// skip skips (?#...) comments. In expanded syntax it also skips whitespace and # comments.
 func (p *parser) skip() {
 	for {
 		switch {
@@ -142,7 +142,7 @@ func (p *parser) skip() {
 	}
 }
 
-// atom reads what a quantifier may stand behind, or a constraint.
+// atom parses an atom or a constraint.
 func (p *parser) atom() (*node, error) {
 	switch c := p.src[0]; c {
 	case '*', '+', '?':
@@ -170,7 +170,8 @@ func (p *parser) atom() (*node, error) {
 	return p.plain(text)
 }
 
-// constraint is what holds between two characters: text in Go's syntax, or a condition. No quantifier may follow.
+// constraint builds a zero-width node from an anchor in Go syntax or from an assertion. It must not be followed by
+// a quantifier.
 func (p *parser) constraint(text string, conditions ...condition) (*node, error) {
 	if p.skip(); p.quantifies() {
 		return nil, invalid("quantifier operand invalid")
@@ -178,12 +179,12 @@ func (p *parser) constraint(text string, conditions ...condition) (*node, error)
 	return p.node(&node{text: text, conditions: conditions})
 }
 
-// quantifies reports whether a quantifier is next.
+// atQuantifier reports whether a quantifier comes next.
 func (p *parser) quantifies() bool {
 	return p.src != "" && (strings.IndexByte("*+?", p.src[0]) >= 0 || len(p.src) > 1 && p.src[0] == '{' && p.src[1] >= '0' && p.src[1] <= '9')
 }
 
-// quantified reads the quantifier behind an atom, if there is one.
+// quantified parses the optional quantifier after the atom n.
 func (p *parser) quantified(n *node) (*node, error) {
 	if p.skip(); !p.quantifies() {
 		return n, nil
@@ -206,7 +207,7 @@ func (p *parser) quantified(n *node) (*node, error) {
 		}
 		switch {
 		case !ranged:
-			most, prefer = least, 0 // the preference is the atom's
+			most, prefer = least, 0 // {m} inherits the atom's greediness
 		case high != "":
 			if most, err = strconv.Atoi(high); err != nil || most > maxRepeat || most < least {
 				return nil, invalid("invalid repetition count(s)")
@@ -226,7 +227,7 @@ func (p *parser) quantified(n *node) (*node, error) {
 	return p.repetition(n, least, most, prefer)
 }
 
-// group reads what parentheses enclose.
+// group parses a parenthesized subexpression or a lookaround.
 func (p *parser) group() (*node, error) {
 	for _, c := range []struct {
 		begins string
@@ -258,7 +259,7 @@ func (p *parser) group() (*node, error) {
 		return n, nil
 	}
 	if strings.HasPrefix(p.src, "(?#") {
-		return nil, invalid("parentheses () not balanced") // a comment that does not end
+		return nil, invalid("parentheses () not balanced") // unterminated comment
 	}
 	if strings.HasPrefix(p.src, "(?") {
 		return nil, invalid("quantifier operand invalid")
@@ -291,5 +292,5 @@ func (p *parser) enclosed() (*node, error) {
 	return n, nil
 }
 
-// maxDepth bounds how deep parentheses can be nested.
+// maxDepth limits the nesting of parentheses.
 const maxDepth = 200

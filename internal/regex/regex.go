@@ -7,33 +7,33 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Regexp is a compiled regular expression. It may be used by several goroutines.
+// Regexp is a compiled regular expression. It is safe for concurrent use.
 type Regexp struct {
-	// Groups is how many groups it captures.
+	// Groups is the number of capture groups.
 	Groups int
 
 	root   *node
 	size   int
 	fold   bool
-	prefix string    // of all matches
-	idle   sync.Pool // of *search
-	// idleBytes is about the most that a search in idle has learned.
+	prefix string    // literal prefix of every match
+	idle   sync.Pool // reusable *searcher values with their cached DFA states
+	// idleBytes is roughly the largest DFA cache of any searcher in idle.
 	idleBytes atomic.Int64
 }
 
-// maxGroups bounds the matches of one call times what each of them captures.
+// maxTotalCaptures limits the number of matches that All returns, multiplied by the number of spans per match.
 const maxGroups = 1 << 20
 
-// Size is how many instructions the expression is compiled to.
+// Size returns the number of instructions in the compiled pattern.
 func (re *Regexp) Size() int { return re.size }
 
-// instructionBytes is about the memory of an instruction, with its places in a search.
+// instructionBytes is the approximate memory per instruction, including its bookkeeping in a search.
 const instructionBytes = 64
 
-// Bytes is about the memory that the expression takes, with what searches have learned of it.
+// Bytes estimates the memory that re uses, including its cached DFA states.
 func (re *Regexp) Bytes() int64 { return instructionBytes*int64(re.size) + re.idleBytes.Load() }
 
-// Matches reports whether a text has a match.
+// Matches reports whether s contains a match.
 func (re *Regexp) Matches(work Work, s string) (bool, error) {
 	m := re.search(work, s)
 	defer m.end()
@@ -44,16 +44,16 @@ func (re *Regexp) Matches(work Work, s string) (bool, error) {
 	return end >= 0, m.err
 }
 
-// First returns the first match: where it and its groups begin and end, -1 for a group that has none; nil for
-// no match.
+// First returns the start and end offsets of the first match, followed by those of each capture group. The offsets
+// are -1 for a group that did not participate. It returns nil if there is no match.
 func (re *Regexp) First(work Work, s string) ([]int, error) {
 	m := re.search(work, s)
 	defer m.end()
 	return m.match(0), m.err
 }
 
-// All returns the matches that begin at a place or behind it, each behind the one before. An empty one may stand
-// where the last one ends.
+// All returns all non-overlapping matches that start at or after offset from, in the format of First. An empty
+// match may directly follow the previous match.
 func (re *Regexp) All(work Work, s string, from int) ([][]int, error) {
 	var list [][]int
 	m := re.search(work, s)

@@ -5,21 +5,21 @@ import (
 	"unicode/utf8"
 )
 
-// search looks for matches in a text. It finds where a match ends by sets of states, and then what each group has
-// captured: it divides the match among the parts, where the first ones take what they prefer, if the others can do
-// with the rest (Spencer's way, and PostgreSQL's).
+// searcher finds matches in one input string. It first finds the extent of a match with a DFA. It then locates the
+// capture groups by dividing the match among the subexpressions. Earlier subexpressions get their preferred length,
+// provided that the later ones can match the rest. This is Henry Spencer's algorithm, which PostgreSQL uses.
 type search struct {
 	re       *Regexp
 	work     Work
 	text     string
-	spans    []int // of the match and its groups
+	spans    []int // start and end offsets of the match and of each capture group
 	automata map[*program]*automaton
-	anywhere *automaton // of the whole expression, which may begin anywhere
+	anywhere *automaton // unanchored automaton for the whole pattern
 	cursors  map[*node]*cursor
 	err      error
 }
 
-// maxIdle is the size of the states that are kept for the next search.
+// maxIdle is the largest DFA cache, in bytes, that is kept for the next search.
 const maxIdle = 256 << 10
 
 func (re *Regexp) search(work Work, text string) *search {
@@ -31,7 +31,8 @@ func (re *Regexp) search(work Work, text string) *search {
 	return m
 }
 
-// end keeps what the search has learned of the expression.
+// release returns the searcher to its pool so that its DFA states are reused, unless they are too large or the
+// search failed.
 func (m *search) end() {
 	size := 0
 	if m.anywhere != nil {
@@ -63,7 +64,7 @@ func (m *search) reserve(bytes int) error {
 	return m.err
 }
 
-// at is the character at a place, -1 at the end.
+// runeAt returns the character at offset i, or -1 at the end of the input.
 func (m *search) at(i int) (r rune, width int) {
 	if i == len(m.text) {
 		return -1, 0
@@ -74,7 +75,7 @@ func (m *search) at(i int) (r rune, width int) {
 	return utf8.DecodeRuneInString(m.text[i:])
 }
 
-// match returns the first match that begins at a place or behind it; nil: none.
+// match returns the first match that starts at or after from, or nil if there is none.
 func (m *search) match(from int) []int {
 	re := m.re
 	a, first := m.automaton(re.root.prog), re.root.flags&shortest != 0
@@ -96,7 +97,8 @@ func (m *search) match(from int) []int {
 				}
 			}
 		}
-		// Back-references did not find what they need. As in PostgreSQL, an empty match at the end is not tried then.
+		// All candidates failed on a back-reference. As in PostgreSQL, an empty match at the end of the input is
+		// then not tried.
 		if from = last + 1; m.err != nil || from >= len(m.text) {
 			return nil
 		}
@@ -106,7 +108,7 @@ func (m *search) match(from int) []int {
 	}
 }
 
-// divide finds the groups of a match.
+// findCaptures fills m.spans for a candidate match. It returns false if a back-reference does not match.
 func (m *search) divide(begin, end int) bool {
 	m.spans[0], m.spans[1] = begin, end
 	for i := 2; i < len(m.spans); i++ {
@@ -115,8 +117,8 @@ func (m *search) divide(begin, end int) bool {
 	return m.dissect(m.re.root, begin, end)
 }
 
-// ahead finds out whether there is a match at a place or behind it. It begins at first or behind that; one of them
-// ends at last, none before. last is -1 without a match.
+// findEarliestEnd scans for a match at or after from. last is the earliest offset at which any match ends, or -1 if
+// there is no match. No match starts before first.
 func (m *search) ahead(from int) (first, last int) {
 	a := m.anywhere
 	if a == nil {
@@ -126,7 +128,7 @@ func (m *search) ahead(from int) (first, last int) {
 	s, first := a.begin(from), from
 	for i := from; m.spend(4); {
 		if len(s.at) == 0 {
-			if prefix := m.re.prefix; prefix != "" { // nothing is under way: go to where a match can begin
+			if prefix := m.re.prefix; prefix != "" { // no partial match is active, so skip to the next possible start
 				next := m.work.Index(m.text[i:], prefix)
 				if next < 0 {
 					return 0, -1
@@ -150,8 +152,8 @@ func (m *search) ahead(from int) (first, last int) {
 	return 0, -1
 }
 
-// dissect divides what a node matches among its parts, and notes what groups have captured. It fails where
-// back-references do not allow that.
+// dissect divides the text that n matched among its children, and records the captures. It returns false if no
+// division satisfies the back-references.
 func (m *search) dissect(n *node, begin, end int) bool {
 	if n.flags&(captures|refers) == 0 {
 		return true
@@ -194,19 +196,20 @@ func (m *search) dissect(n *node, begin, end int) bool {
 	return m.iterate(n, begin, end)
 }
 
-// fits reports whether a node matches a part of the text as a whole.
+// matchesExactly reports whether n matches all of text[begin:end].
 func (m *search) fits(n *node, begin, end int) bool {
 	return m.automaton(n.prog).end(begin, end, end, true) >= 0
 }
 
-// forget forgets what the groups of a node have captured.
+// clearCaptures resets the capture groups inside n.
 func (m *search) forget(n *node) {
 	for i := 2 * n.low; i < 2*n.high; i++ {
 		m.spans[i] = -1
 	}
 }
 
-// repeats reports whether a back-reference finds what its group has captured, as often as it has to.
+// matchBackref reports whether text[begin:end] consists of an allowed number of copies of the referenced group's
+// capture.
 func (m *search) repeats(n *node, begin, end int) bool {
 	from, to := m.spans[2*n.group], m.spans[2*n.group+1]
 	if from < 0 {
@@ -226,7 +229,7 @@ func (m *search) repeats(n *node, begin, end int) bool {
 	return text == "" && count >= n.least && (n.most < 0 || count <= n.most)
 }
 
-// iterate divides a part of the text among repetitions of a node.
+// dissectRepeat divides text[begin:end] among the iterations of a repetition, with backtracking.
 func (m *search) iterate(n *node, begin, end int) bool {
 	x, least := n.kids[0], max(n.least, 1)
 	a, first := m.automaton(x.prog), x.flags&shortest != 0
@@ -236,17 +239,17 @@ func (m *search) iterate(n *node, begin, end int) bool {
 	if m.reserve(8*(end-begin+least)) != nil {
 		return false
 	}
-	ends := []int{begin} // of the repetitions that there are
-	known := 0           // how many of them were dissected
+	ends := []int{begin} // boundaries of the iterations so far
+	known := 0           // number of iterations that were dissected successfully
 	next, shortened := a.end(begin, begin, end, first), false
 	for m.err == nil {
 		k, at := len(ends), ends[len(ends)-1]
-		needed := k < least && least-k >= end-at // an empty one, to have enough of them
+		needed := k < least && least-k >= end-at // an empty iteration is needed to reach the minimum count
 		switch {
-		case next < 0 && k == 1: // only now an empty text is no repetition at all
+		case next < 0 && k == 1: // zero iterations are tried last
 			m.forget(x)
 			return n.least == 0 && begin == end
-		case next < 0: // the repetition before has to end elsewhere
+		case next < 0: // backtrack: the previous iteration must end elsewhere
 			ends, known = ends[:k-1], min(known, k-2)
 			next, shortened = a.again(ends[k-2], at, end, first), true
 			continue

@@ -1,6 +1,5 @@
-// Package session is the contract between the protocol and what executes SQL:
-// pgwire speaks to a client and calls a Session, the planner implements it.
-// Neither knows the other.
+// Package session defines the interface between the wire protocol and SQL execution. Package pgwire calls a Session
+// on behalf of a client, and package planner implements it. Neither imports the other.
 package session
 
 import (
@@ -15,69 +14,72 @@ import (
 
 // Backend opens sessions.
 type Backend interface {
-	// Open starts a session for a client that has finished its start-up. An
-	// error is sent to the client and ends the connection.
+	// Open starts a session for a client that has completed startup. An error is sent to the client and closes the
+	// connection.
 	Open(ctx context.Context, s Startup) (Session, error)
 }
 
-// Startup is what a client said when it connected.
+// Startup describes a newly connected client.
 type Startup struct {
 	User, Database string
-	// Proved says that the client has proved to be the User. One that was let in without any
-	// proof could have named any other.
+	// Authenticated is true if the client proved that it is User, by password or certificate. A client admitted by
+	// a trust rule could have claimed any name.
 	Proved bool
-	// Options holds the run-time parameters of the start-up packet (also those
-	// of its "options" string), by lower-case name.
+	// Options holds the run-time parameters of the startup packet, including those in its "options" string, by
+	// lower-case name.
 	Options map[string]string
-	Remote  string // address of the client, for people
-	Local   string // address that it has connected to
-	// TLS is the version by which the connection is encrypted, and Cipher its cipher suite; empty: it is not.
+	Remote  string // the client's address, for display
+	Local   string // the server address that the client connected to
+	// TLS is the connection's TLS version and Cipher is its cipher suite. Both are empty if the connection is not
+	// encrypted.
 	TLS, Cipher string
-	PID         uint32 // the process id that the client was told
-	// Reserved says that the node has no place for clients any more but those that it keeps for superusers.
+	PID         uint32 // the backend process ID that is sent to the client
+	// Reserved is true if the connection uses a slot that is reserved for superusers, because all regular slots are
+	// taken.
 	Reserved bool
 	Client   Client
-	// Wake has the client told what Notifications returns, when it is idle. It does not block, and may be called from
-	// any goroutine.
+	// Wake prompts the connection to call Listener.Notifications as soon as the client is idle. It does not block
+	// and may be called from any goroutine.
 	Wake func()
-	// Memory is what the session takes from for what it holds; nil: no bound. It has to be
-	// released by the end of Close.
+	// Memory is the account that the session charges its memory to; nil means unlimited. The session must release
+	// everything before Close returns.
 	Memory *memory.Account
 }
 
-// Client is the session's way to the client beside results. Its methods may be
-// called while a method of the session runs, and from its goroutine only.
+// Client lets a session send the client messages other than results. Its methods may be called only from within a
+// Session method, on the same goroutine.
 type Client interface {
 	Notice(n Notice)
-	// ParameterStatus tells the client of a new value of a reported parameter.
+	// ParameterStatus reports a new value of a run-time parameter to the client.
 	ParameterStatus(name, value string)
 }
 
-// Meter is what the Meter of Session.Format may be.
+// Meter is an optional interface of the datum.Meter in Session.Format.
 type Meter interface {
 	datum.Meter
-	// Context ends when the statement's rows are not to be written any more; nil before its first row.
+	// Context returns a context that is done when writing the statement's rows should stop. It returns nil before
+	// the first row.
 	Context() context.Context
 }
 
-// Copier is a Client that COPY can get data from, and send data to.
+// Copier is a Client that supports COPY FROM STDIN and COPY TO STDOUT.
 type Copier interface {
-	// CopyIn asks the client for the data of so many columns.
+	// CopyIn starts COPY FROM STDIN by asking the client for data with the given number of columns.
 	CopyIn(columns int, binary bool) error
-	// ReadCopy waits for the next piece of it, which is valid until the next call. The error is
-	// io.EOF behind the last one.
+	// ReadCopy waits for the next chunk of data, which is valid until the next call. It returns io.EOF after the
+	// last chunk.
 	ReadCopy(ctx context.Context) ([]byte, error)
-	// CopyOut says that data follows, and WriteCopy sends a piece of it, which append appends to a
-	// buffer; it blocks while the client is slow. Where ctx has ended the piece may be incomplete, and is not sent.
-	// CopyDone ends the data.
+	// CopyOut starts COPY TO STDOUT, WriteCopy sends one chunk, and CopyDone ends the data. WriteCopy calls append
+	// to add the chunk to its buffer; least is a lower bound on the chunk's size. It blocks while the client is
+	// slow. If ctx is done, the chunk may be incomplete and is not sent.
 	CopyOut(columns int, binary bool) error
 	WriteCopy(ctx context.Context, least int64, append func([]byte) []byte) error
 	CopyDone() error
 }
 
-// Listener is a Session whose client hears what other sessions say.
+// Listener is a Session that supports LISTEN and NOTIFY.
 type Listener interface {
-	// Notifications calls each for what has come since it was called last.
+	// Notifications calls each for every notification that has arrived since the previous call.
 	Notifications(each func(notify.Notification))
 }
 
@@ -87,11 +89,11 @@ type Notice struct {
 	pgerror.Error
 }
 
-// Text is one statement of a query string.
+// StatementText is one statement of a query string.
 type Text struct {
 	SQL string
-	// Offset is the number of characters before SQL in the whole query string;
-	// error positions count from the start of the whole.
+	// Offset is the number of characters that precede SQL in the query string. Error positions are relative to the
+	// start of the whole string.
 	Offset int
 }
 
@@ -99,104 +101,98 @@ type Text struct {
 type Column struct {
 	Name string
 	Type datum.Type
-	// Table and Attribute (from 1) name the column that the values come from; 0
-	// where they are computed.
+	// Table (an OID) and Attribute (starting at 1) identify the source column. Both are 0 for computed values.
 	Table     uint32
 	Attribute uint16
-	// Binary has a simple query send the values in binary: they are those of a BINARY cursor.
+	// Binary makes a simple query send the values in binary format. It is set for a BINARY cursor.
 	Binary bool
 }
 
 // Statement describes a prepared statement.
 type Statement struct {
 	Params []datum.Type
-	// Columns is nil for a statement that returns no rows (NoData), and not nil,
-	// though maybe empty, for one that does.
+	// Columns is nil for a statement that returns no rows (NoData). Otherwise it is non-nil, but may be empty.
 	Columns []Column
 }
 
 // Portal describes a bound statement.
 type Portal struct {
 	Columns []Column // as in Statement
-	Formats []int16  // result formats as the client gave them in Bind: 0, 1 or N long
+	Formats []int16  // result format codes from Bind: none, one for all columns, or one per column
 }
 
-// Completion is how a call of Execute or Query ended.
+// Completion describes how a call of Execute or Query ended.
 type Completion struct {
 	// Tag is the command tag ("INSERT 0 1"). Empty means an empty query.
 	Tag string
-	// Suspended says that the row limit was reached; there is no tag then.
+	// Suspended is true if execution stopped at the row limit. Tag is then empty.
 	Suspended bool
 }
 
-// Sink takes the rows of a result as they come. Row blocks while the client is
-// slow; an error from it ends the statement and is returned by it.
+// RowSink receives the rows of a result as they are produced. Row blocks while the client is slow. An error from
+// the sink aborts the statement, which returns that error.
 type Sink interface {
-	// Columns is called once before the first row, and also where there are no
-	// rows, for statements that return rows. Execute does not call it.
+	// Columns is called once before the first row of a statement that returns rows, even if the result is empty.
+	// Execute does not call it.
 	Columns(cols []Column) error
-	// Row takes one row. The slice belongs to the caller again when Row returns.
+	// Row receives one row. The caller may reuse the slice after Row returns.
 	Row(values []datum.Datum) error
 }
 
-// Status is the transaction status of ReadyForQuery.
+// TransactionStatus is the transaction status indicator of ReadyForQuery.
 type Status byte
 
-// The transaction statuses.
+// The transaction statuses: not in a transaction block, in one, and in a failed one.
 const (
 	Idle   Status = 'I'
 	Active Status = 'T'
 	Failed Status = 'E'
 )
 
-// Session is one client's state: settings, prepared statements, portals, the
-// transaction. It is used from one goroutine at a time; ending ctx cancels what
-// runs (57014). SQL's PREPARE and DECLARE share the name spaces of Parse and Bind.
+// Session holds one client's state: settings, prepared statements, portals and the transaction. It is not safe for
+// concurrent use. Cancelling ctx aborts the running statement with SQLSTATE 57014. SQL's PREPARE and DECLARE share
+// their namespaces with Parse and Bind.
 //
-// Errors that a client should see have a *pgerror.Error in their chain.
+// An error that the client should see must wrap a *pgerror.Error.
 type Session interface {
-	// Parameters are the values to report after start-up (ParameterStatus).
+	// Parameters returns the values to report in ParameterStatus messages after startup.
 	Parameters() map[string]string
-	// Split cuts a simple query into statements; none for an empty query. It
-	// ends the unnamed statement and portal.
+	// Split splits a simple query into statements, and returns none for an empty query. It also closes the unnamed
+	// statement and portal.
 	Split(ctx context.Context, query string) ([]Text, error)
-	// Query executes one statement of a simple query of which count statements
-	// came together and this is number index, from 0. They are one transaction,
-	// which has been committed when the last of them returns without error.
+	// Query executes statement number index (starting at 0) of a simple query with count statements. The statements
+	// form one implicit transaction, which is committed by the time the last one returns successfully.
 	Query(ctx context.Context, text Text, index, count int, sink Sink) (Completion, error)
 
-	// Parse prepares a statement. Parameter types are OIDs, 0 and missing ones are
-	// inferred. More than one statement is 42601; none is an empty statement.
+	// Parse prepares a statement. paramTypes holds type OIDs; zero and missing types are inferred. A query with
+	// several statements fails with SQLSTATE 42601, and one with none prepares an empty statement.
 	Parse(ctx context.Context, name, query string, paramTypes []uint32) error
-	// Statement describes a prepared statement; 26000 if there is none.
+	// Statement describes a prepared statement. It fails with SQLSTATE 26000 if the statement does not exist.
 	Statement(name string) (*Statement, error)
-	// Bind makes a portal of a statement and values of its parameters.
+	// Bind creates a portal from a prepared statement and its parameter values.
 	Bind(ctx context.Context, portal, statement string, params []datum.Datum, formats []int16) error
-	// Portal describes a portal; 34000 if there is none.
+	// Portal describes a portal. It fails with SQLSTATE 34000 if the portal does not exist.
 	Portal(name string) (*Portal, error)
-	// Execute runs a portal, or goes on with it, for at most maxRows rows; 0 means
-	// all. What is executed up to a Sync is one transaction; last says that the Sync
-	// is known to follow, so that nothing else will be executed in it.
+	// Execute runs or resumes a portal and returns at most maxRows rows; 0 means no limit. All statements executed
+	// before the next Sync form one implicit transaction. last is true if that Sync is known to follow with no
+	// further statement in between.
 	Execute(ctx context.Context, portal string, maxRows int64, last bool, sink Sink) (Completion, error)
-	// CloseStatement and ClosePortal forget; a name that does not exist is no error.
+	// CloseStatement and ClosePortal drop the named statement or portal. An unknown name is ignored.
 	CloseStatement(name string)
 	ClosePortal(name string)
 
-	// Sync ends the implicit transaction of what was executed since the last
-	// Sync, and the portals that end with it; an error of it is an error of the
-	// commit. failed says that one of the messages met an error: the transaction,
-	// also one that the client has begun, has failed then. It is called after
-	// each simple query, too.
+	// Sync ends the implicit transaction of the statements since the previous Sync, and closes its portals. It
+	// returns an error if the commit fails. failed is true if any message since the previous Sync caused an error;
+	// the transaction, implicit or explicit, then fails. Sync is also called after each simple query.
 	Sync(ctx context.Context, failed bool) error
 	Status() Status
-	// IdleLimit is how long a client may take, after it was told that the server is
-	// ready, to send its next message: 0 for as long as it likes. The error is what
-	// it is told when the time is over.
+	// IdleLimit returns how long the client may stay idle after ReadyForQuery, or 0 for no limit. It also returns
+	// the error to send if that time expires.
 	IdleLimit() (time.Duration, *pgerror.Error)
-	// Format says how values are to be written as text now. Its Meter, if it has one, ends the reading and
-	// writing of long ones. It is valid until the next call.
+	// Format returns the session's current settings for converting values to and from text. Its Meter, if set, can
+	// interrupt the conversion of large values. The result is valid until the next call.
 	Format() *datum.Format
-	// Close ends the session: an open transaction is rolled back. It is idempotent
-	// and may be called while nothing runs.
+	// Close ends the session and rolls back any open transaction. It is idempotent, but must not be called while
+	// another method is running.
 	Close()
 }

@@ -1,11 +1,11 @@
-// Package spelling tells how near a misspelt name is to one that there is.
+// Package spelling computes edit distances, in order to suggest corrections for misspelled names.
 package spelling
 
-// Distance is the Levenshtein distance of two names, in characters: how many have to be changed, left out
-// or put in. beginning is that to the nearest beginning of name.
+// Distance returns the Levenshtein distance in characters between wrong and name. It also returns, as beginning,
+// the smallest distance between wrong and any prefix of name.
 func Distance(wrong, name string) (whole, beginning int) {
 	from := []rune(wrong)
-	// row[i] is the distance between from[:i] and what name has up to here.
+	// row[i] is the distance between from[:i] and the prefix of name processed so far.
 	row := make([]int, len(from)+1)
 	for i := range row {
 		row[i] = i

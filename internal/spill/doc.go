@@ -1,19 +1,19 @@
-// Package spill keeps on disk what does not fit into memory while a statement is executed.
+// Package spill provides temporary files for intermediate results that do not fit into memory.
 //
-//	store, err := spill.Open(spill.Config{Dir: dir, Bytes: 16 << 30}) // of the node
-//	account := store.Account()                                      // of a session
-//	space := account.Space(hold)                                    // of a statement
-//	defer space.Close()
-//	run := space.Run()
+//	store, err := spill.Open(spill.Config{Dir: dir, Bytes: 16 << 30}) // one per node
+//	account := store.Account() // one per session
+//	file := account.NewTempFile(reservation) // one per statement
+//	defer file.Close()
+//	run := file.Run()
 //	err = run.Append(record)
 //	err = run.Finish()
 //	reader := run.Reader()
 //	record, ok, err := reader.Next()
 //
-// A space is one temporary file, which has no name from the moment it is there: it is gone when it
-// is closed, and when the process ends in any way. Runs share its blocks. Runs are in no way
-// durable, and nothing else can read them.
+// A TempFile is unlinked as soon as it is created, so it disappears when it is closed or when the process ends for
+// any reason. It is divided into blocks, which are allocated to its Runs. Runs are not durable, and other processes
+// cannot read them.
 //
-// The store's bound is 53400 when it is met, also by one session that would have more than
-// half of it; a full disk is 53100.
+// A write fails with 53400 if it would exceed the store's limit, or if one session would use more than half of that
+// limit. It fails with 53100 if the disk is full.
 package spill

@@ -8,22 +8,23 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// BufferBytes is the size of a buffer: each run has one while it is written, and each of its readers.
+// BufferBytes is the size of a block and of an I/O buffer. Each Run has one buffer while it is being written, and
+// so does each Reader.
 const BufferBytes = 32 << 10
 
-// Run is a sequence of records. Its readers may read while it is appended to.
+// Run is an append-only sequence of records in a TempFile. It can be read before it is finished.
 type Run struct {
 	space   *Space
 	blocks  []int64
-	tail    []byte // the last block, where it is not written
-	counted bool   // tail is counted as held
+	tail    []byte // the last block, if it has not been written to disk
+	counted bool   // the buffer is charged to the memory reservation
 	size    int64
 }
 
-// Run begins one that is empty.
+// Run returns a new, empty run.
 func (s *Space) Run() *Run { return &Run{space: s} }
 
-// Size is how many bytes the run has, and where its next record will begin.
+// Size returns the length of the run in bytes, which is also the offset of the next appended record.
 func (r *Run) Size() int64 { return r.size }
 
 // Append adds a record.
@@ -61,7 +62,7 @@ func (r *Run) flush() error {
 	return err
 }
 
-// Finish lets go of the buffer: nothing more is appended.
+// Finish flushes and releases the write buffer. No more records may be appended afterwards.
 func (r *Run) Finish() error {
 	if len(r.tail) > 0 {
 		if err := r.flush(); err != nil {
@@ -72,9 +73,9 @@ func (r *Run) Finish() error {
 	return nil
 }
 
-// dropBuffer counts that a buffer is gone.
+// dropBuffer subtracts one buffer from the memory reservation.
 func (s *Space) dropBuffer() {
-	_ = s.held.Add(context.Background(), -BufferBytes) // what is given back is not refused
+	_ = s.held.Add(context.Background(), -BufferBytes) // releasing memory cannot fail
 }
 
 func (r *Run) drop() {
@@ -85,7 +86,7 @@ func (r *Run) drop() {
 	}
 }
 
-// Release gives the run's blocks to others. Its readers are not used any more.
+// Release frees the run's blocks for reuse by other runs. Its readers must not be used afterwards.
 func (r *Run) Release() {
 	r.drop()
 	if r.space.file != nil {
@@ -94,31 +95,31 @@ func (r *Run) Release() {
 	r.blocks, r.size = nil, 0
 }
 
-// Reader reads a run's records in their order.
+// Reader reads the records of a run in order.
 type Reader struct {
 	run    *Run
 	at     int64
-	loaded int // one more than the place among the run's blocks of what block has
+	loaded int // 1 + the index in run.blocks of the buffered block; 0 for none
 	block  []byte
 	record []byte
 }
 
-// Reader begins with the first record. It is to be closed.
+// Reader returns a reader that starts at the first record. The caller must close it.
 func (r *Run) Reader() *Reader {
 	r.space.held.Count(BufferBytes)
 	return &Reader{run: r}
 }
 
-// MoveTo goes on with the record that began at this size of the run.
+// MoveTo positions the reader at the record with the given offset, as returned by Run.Size or At.
 func (r *Reader) MoveTo(at int64) { r.at = at }
 
-// At is where the next record begins.
+// At returns the offset of the next record.
 func (r *Reader) At() int64 { return r.at }
 
-// Next returns the next record, which is valid until the next call; false behind the last one
-// that there is so far.
+// Next returns the next record, which is valid until the following call. It returns false if all records appended
+// so far have been read.
 func (r *Reader) Next() ([]byte, bool, error) {
-	if cap(r.record) > BufferBytes { // many readers may be open
+	if cap(r.record) > BufferBytes { // free a large buffer, because many readers may be open
 		r.record = nil
 	}
 	if r.at == r.run.size {
@@ -129,7 +130,7 @@ func (r *Reader) Next() ([]byte, bool, error) {
 		return nil, false, err
 	}
 	size, n := binary.Uvarint(rest)
-	if n > 0 && size <= uint64(len(rest)-n) { // as nearly always
+	if n > 0 && size <= uint64(len(rest)-n) { // fast path: the record lies within this block
 		r.at += int64(n) + int64(size)
 		return rest[n : n+int(size)], true, nil
 	}
@@ -137,7 +138,7 @@ func (r *Reader) Next() ([]byte, bool, error) {
 		return nil, false, err
 	}
 	if size > uint64(r.run.size-r.at) {
-		return nil, false, failed("read", errors.New("it has changed"))
+		return nil, false, failed("read", errors.New("record length is corrupt"))
 	}
 	part, err := r.part(int(size))
 	if err != nil || len(part) == int(size) {
@@ -156,7 +157,7 @@ func (r *Reader) Next() ([]byte, bool, error) {
 	return r.record, true, nil
 }
 
-// part returns up to so many bytes, as far as they are in one block.
+// part reads the requested number of bytes, or fewer if it reaches the end of the current block.
 func (r *Reader) part(most int) ([]byte, error) {
 	if most == 0 {
 		return nil, nil
@@ -167,7 +168,7 @@ func (r *Reader) part(most int) ([]byte, error) {
 	return part, err
 }
 
-// rest is what the current block still has; the run has not ended.
+// rest returns the unread bytes of the current block. The reader must not be at the end of the run.
 func (r *Reader) rest() ([]byte, error) {
 	number, from := int(r.at/BufferBytes), int(r.at%BufferBytes)
 	if number == len(r.run.blocks) {
@@ -198,7 +199,7 @@ func (r *Reader) load(number int) error {
 	return nil
 }
 
-// Close lets go of the buffer. It may be called again.
+// Close releases the read buffer. It is idempotent.
 func (r *Reader) Close() {
 	if r.run != nil {
 		r.run.space.dropBuffer()

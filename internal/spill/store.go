@@ -11,41 +11,41 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Config of a Store. Both are required.
+// Config configures a Store. Both fields are required.
 type Config struct {
-	// Dir is a folder for nothing else: what is in it is removed.
+	// Dir is a directory for the exclusive use of the store. Open deletes its contents.
 	Dir string
-	// Bytes bounds what all sessions have on disk together.
+	// Bytes limits the total size of all sessions' temporary files.
 	Bytes int64
 }
 
-// Store is what a node has for temporary files. It is safe for use from several goroutines.
+// Store manages the temporary files of a node. It is safe for concurrent use.
 type Store struct {
 	cfg  Config
 	used atomic.Int64
 }
 
-// Open makes a store, and removes what another process may have left.
+// Open returns a Store. It first deletes any files that an earlier process left in cfg.Dir.
 func Open(cfg Config) (*Store, error) {
 	if err := os.RemoveAll(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("cannot remove old temporary files: %w", err)
+		return nil, fmt.Errorf("could not remove old temporary files: %w", err)
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("cannot make the folder of temporary files: %w", err)
+		return nil, fmt.Errorf("could not create directory for temporary files: %w", err)
 	}
 	return &Store{cfg: cfg}, nil
 }
 
-// Used is how many bytes all spaces have on disk.
+// Used returns the total size of all temporary files in bytes.
 func (s *Store) Used() int64 { return s.used.Load() }
 
-// Account is what one session has of a store. It is safe for use from several goroutines.
+// Account tracks the disk usage of one session. It is safe for concurrent use.
 type Account struct {
 	store *Store
 	used  atomic.Int64
 }
 
-// Account opens an account that has nothing. That of a nil Store is nil: there is no disk to use.
+// Account returns a new, empty account. It returns nil if s is nil, which means that spilling is disabled.
 func (s *Store) Account() *Account {
 	if s == nil {
 		return nil
@@ -53,7 +53,7 @@ func (s *Store) Account() *Account {
 	return &Account{store: s}
 }
 
-// take counts bytes before they are written, or gives them back where there are fewer than none.
+// take charges bytes to the account before they are written, or releases them if bytes is negative.
 func (a *Account) take(bytes int64) error {
 	own, all := a.used.Add(bytes), a.store.used.Add(bytes)
 	if bytes <= 0 || own <= a.store.cfg.Bytes/2 && all <= a.store.cfg.Bytes {
@@ -61,30 +61,31 @@ func (a *Account) take(bytes int64) error {
 	}
 	a.used.Add(-bytes)
 	a.store.used.Add(-bytes)
-	detail := "Sessions have %d MB on disk together, which is all that limits.temporary-files allows."
+	detail := "Sessions have %d MB on disk together, which is the maximum that limits.temporary-files allows."
 	if own > a.store.cfg.Bytes/2 {
 		detail = "The session has %d MB on disk; one session can have at most half of limits.temporary-files."
 		all = own
 	}
 	return pgerror.New(pgerror.ConfigurationLimitExceeded, "temporary files would be too large").
 		WithDetail(detail, (all-bytes)>>20).
-		WithHint("Have less done by one statement, or raise limits.temporary-files in the server's configuration.")
+		WithHint("Reduce the amount of data that the statement processes, or raise limits.temporary-files in the server's configuration.")
 }
 
-// Space is what one statement has on disk. It belongs to one goroutine.
+// TempFile is the temporary file of one statement. It is not safe for concurrent use.
 type Space struct {
-	// Interrupt, if not nil, is asked before each block is written or read: a record may have thousands.
+	// Interrupt, if not nil, is called before each block is read or written, and its error aborts the operation. It
+	// is checked per block because one record can span thousands of blocks.
 	Interrupt func() error
 
 	account *Account
-	held    *memory.Hold // what buffers are counted in
-	file    *os.File     // nil until something is written
-	blocks  int64        // of the file
-	free    []int64      // blocks that no run has
+	held    *memory.Hold // the reservation that buffers are charged to
+	file    *os.File     // nil until the first write
+	blocks  int64        // size of the file in blocks
+	free    []int64      // blocks that belong to no run
 }
 
-// Space begins one that has nothing yet. Buffers are counted in held, which may be nil. The
-// space of a nil Account is nil.
+// NewTempFile returns an empty TempFile, or nil if a is nil. The memory of its buffers is charged to held, which
+// may be nil.
 func (a *Account) Space(held *memory.Hold) *Space {
 	if a == nil {
 		return nil
@@ -92,16 +93,17 @@ func (a *Account) Space(held *memory.Hold) *Space {
 	return &Space{account: a, held: held}
 }
 
-// manyBlocks take the kernel a millisecond or two to free: no statement waits for more.
+// asyncCloseBlocks is the file size from which Close closes the file in the background. The kernel needs one or two
+// milliseconds to free that many blocks.
 const manyBlocks = 256
 
-// Close removes all runs. It may be called again, and on a nil Space.
+// Close deletes the file with all its runs. It is idempotent, and s may be nil.
 func (s *Space) Close() {
 	if s == nil || s.file == nil {
 		return
 	}
 	if s.blocks < manyBlocks {
-		_ = s.file.Close() // nothing of it is wanted any more
+		_ = s.file.Close() // the contents are no longer needed
 	} else {
 		go s.file.Close()
 	}
@@ -109,7 +111,7 @@ func (s *Space) Close() {
 	s.file, s.blocks, s.free = nil, 0, nil
 }
 
-// Err is the error of Interrupt.
+// Err returns the result of Interrupt, or nil if Interrupt is not set.
 func (s *Space) Err() error {
 	if s.Interrupt == nil {
 		return nil
@@ -117,7 +119,7 @@ func (s *Space) Err() error {
 	return s.Interrupt()
 }
 
-// write puts a block somewhere and returns its place.
+// write writes a block to a free position in the file and returns its block number.
 func (s *Space) write(block []byte) (int64, error) {
 	if err := s.Err(); err != nil {
 		return 0, err
@@ -161,7 +163,7 @@ func failed(what string, err error) error {
 		code, reason = pgerror.DiskFull, syscall.ENOSPC
 	}
 	if path := (*os.PathError)(nil); errors.As(reason, &path) {
-		reason = path.Err // the client has no use for the server's paths
+		reason = path.Err // do not expose server paths to the client
 	}
 	return pgerror.New(code, "could not %s temporary file: %v", what, reason)
 }

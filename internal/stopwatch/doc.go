@@ -1,5 +1,5 @@
-// Package stopwatch is for benchmarks, on Linux. It measures for how long work does not look whether it is to end: the
-// witness of "How soon a statement ends" in docs/guarantees.md.
+// Package stopwatch measures, in benchmarks on Linux, the longest time that code runs without checking for
+// cancellation. These benchmarks back the section "How soon a statement ends" in docs/guarantees.md.
 //
 //	stopwatch.Report(b, func(w *stopwatch.Watch) error {
 //		defer w.Start()()

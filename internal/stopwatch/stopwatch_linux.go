@@ -15,11 +15,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watch is a context that never ends. It notes the longest step of one goroutine: its processor time between two looks at Err.
+// Watch is a context that is never cancelled. It records the longest step of one goroutine, which is the CPU time
+// between two consecutive calls of Err.
 type Watch struct {
 	context.Context
 	thread  int
-	next    atomic.Int64 // before this time, in Unix nanoseconds, a look is not noted: that would take most of the time
+	next    atomic.Int64 // calls before this Unix time (ns) are not sampled, to limit overhead
 	began   time.Duration
 	last    look
 	longest struct{ from, to look }
@@ -30,11 +31,11 @@ type look struct {
 	stack [6]uintptr
 }
 
-// New makes a watch that does not run yet.
+// New returns a Watch that has not been started.
 func New() *Watch { return &Watch{Context: context.Background()} }
 
-// Start begins the first step of the calling goroutine, and stop ends the last one. The collector rests meanwhile, since it has
-// goroutines help it.
+// Start begins measuring the calling goroutine, and stop ends the measurement. Garbage collection is disabled in
+// between, because GC assists would count as the goroutine's CPU time.
 func (w *Watch) Start() (stop func()) {
 	percent := debug.SetGCPercent(-1)
 	runtime.LockOSThread()
@@ -47,7 +48,7 @@ func (w *Watch) Start() (stop func()) {
 	}
 }
 
-// Err ends a step.
+// Err ends the current step and starts the next one. It always returns nil.
 func (w *Watch) Err() error {
 	if time.Now().UnixNano() >= w.next.Load() && unix.Gettid() == w.thread {
 		w.note()
@@ -55,10 +56,10 @@ func (w *Watch) Err() error {
 	return nil
 }
 
-// Spend is Err for a datum.Meter.
+// Spend implements datum.Meter by calling Err.
 func (w *Watch) Spend(int64) error { return w.Err() }
 
-// Pause ends a step. The next one begins when resume is called.
+// Pause ends the current step. The next one starts when resume is called.
 func (w *Watch) Pause() (resume func()) {
 	if unix.Gettid() != w.thread {
 		return func() {}
@@ -71,10 +72,10 @@ func (w *Watch) Pause() (resume func()) {
 	}
 }
 
-// Longest is the longest step.
+// Longest returns the CPU time of the longest step.
 func (w *Watch) Longest() time.Duration { return w.longest.to.at - w.longest.from.at }
 
-// Elapsed is the processor time from Start to the end of the last step.
+// Elapsed returns the CPU time from Start to the end of the last step.
 func (w *Watch) Elapsed() time.Duration { return w.last.at - w.began }
 
 func (w *Watch) note() {
@@ -103,8 +104,9 @@ func (l look) String() string {
 	return strings.Join(names, " < ")
 }
 
-// Report reports the longest step of run, which starts and stops its watch: the least of all runs, since a busy machine only adds
-// to it. With -v it tells where the step is, and run's error.
+// Report calls run repeatedly and reports its longest step as the benchmark metric max-gap-ms. run must start and
+// stop its Watch. Report takes the minimum over all iterations, because load on the machine can only lengthen a
+// step. With -v it also logs the step's call stacks and run's error.
 func Report(b *testing.B, run func(*Watch) error) {
 	least, where := time.Duration(math.MaxInt64), ""
 	for b.Loop() {

@@ -8,23 +8,23 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Touch is what Record is told of an object, or of a range of a table.
+// Access is the input of Recorder.Record: one read or write of an object or of a key range.
 type Touch struct {
 	Table *catalog.Table
-	ID    object.ID // empty: a range
-	// Start and End are the range, [Start, End); both empty: all of the table.
+	ID    object.ID // empty for a range access
+	// Start and End delimit the range [Start, End). If both are empty, the access covers the whole table.
 	Start, End object.ID
 	Kind       Kind
-	// Values are those of a created object, one for each of Table.Columns; of an updated
-	// one, those of the columns that Set lists.
+	// Values holds one value per Table.Columns for a create. For an update, it holds the new values of the columns
+	// that Set lists.
 	Values []datum.Datum
 	Set    []int
 }
 
-// valueBytes bounds a value in a trace.
+// maxValueBytes is the length at which a column value is truncated in a trace.
 const valueBytes = 1024
 
-// describe makes what stands in the trace of a touch.
+// recordOf converts an access to the form in which it is written to the trace.
 func describe(t *Touch) (Touched, error) {
 	out := Touched{Table: uint32(t.Table.ID), Kind: t.Kind}
 	if t.ID == "" {
@@ -60,10 +60,11 @@ func describe(t *Touch) (Touched, error) {
 	return out, nil
 }
 
-// rowOverhead is what an object takes beside its values, about.
+// rowOverhead is the approximate size of an object excluding its values, in bytes.
 const rowOverhead = 64
 
-// text returns a value as it stands in a trace, and how long all of it is.
+// valueText returns a value's text, truncated to maxValueBytes, and its length before truncation. It returns nil
+// for NULL.
 func text(d datum.Datum, typ datum.Type) (*string, int) {
 	if d.IsNull() {
 		return nil, 0
@@ -77,8 +78,8 @@ func text(d datum.Datum, typ datum.Type) (*string, int) {
 	return &s, size
 }
 
-// fixed returns the values that all objects of a range have in the first columns of
-// their keys.
+// fixedKeyPrefix returns the values of the leading key columns that are the same for all objects in the accessed
+// range.
 func fixed(t *Touch) []string {
 	if t.Start == "" || t.Start.Table() != t.Table.ID {
 		return nil
@@ -91,7 +92,7 @@ func fixed(t *Touch) []string {
 		if err != nil {
 			break
 		}
-		// All keys that begin as Start does up to here come before end.
+		// The column is fixed if the range ends no later than the last key with this prefix.
 		prefix := t.Start[:len(t.Start)-len(after)]
 		end := datum.PrefixEnd([]byte(prefix))
 		if end == nil || t.End == "" || t.End > object.ID(end) {
@@ -102,7 +103,7 @@ func fixed(t *Touch) []string {
 	return values
 }
 
-// describeTable makes the line of a table.
+// describeTable converts a table descriptor to its trace form.
 func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	out := &Table{
 		ID: uint32(t.ID), Schema: snap.SchemaName(t.Schema), Name: t.Name, Require: t.Rules.Require,
@@ -127,7 +128,7 @@ func describeTable(snap *catalog.Snapshot, t *catalog.Table) *Table {
 	return out
 }
 
-// describePartitions makes the line of all partitions.
+// describePartitions converts the catalog's partitions to their trace form.
 func describePartitions(all []catalog.Partition) []Partition {
 	out := make([]Partition, len(all))
 	for i, p := range all {

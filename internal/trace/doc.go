@@ -1,50 +1,48 @@
-// Package trace records what commands touch, so that placement policies can be tried
-// on a workload that was real (ssmr-server plugin simulate), and reads it again.
+// Package trace records which rows each command accesses, and reads such recordings. `ssmr-server plugin simulate`
+// uses them to evaluate placement policies on a real workload.
 //
 //	r, err := trace.NewRecorder(trace.Config{File: "orders.trace", Catalog: cache.Catalog})
-//	r.Record(len(touches), func(i int) trace.Touch { ... })   // never blocks
+//	r.Record(len(accesses), func(i int) trace.Access { ... }) // never blocks
 //	err = r.Close()
 //
 //	in := trace.NewReader(file)
-//	line, err := in.Next()                  // io.EOF at the end
+//	line, err := in.Next() // io.EOF at the end
 //
 // # Format
 //
-// A trace is JSON, one object on each line. Fields are only ever added; a reader ignores
-// those that it does not know. What a line is, its first field says:
+// A trace has one JSON object per line. Fields are only ever added, and readers ignore unknown fields. The first
+// field determines the kind of line. Long examples are wrapped here.
+//
+// A header starts a recording. A file may hold several recordings in sequence.
 //
 //	{"trace":{"version":1,"node":"n1","at":"2026-03-01T12:00:00Z"}}
 //
-// begins a recording. A file may hold several, one behind the other.
+// A partitions line lists the partitions that exist from that point on.
 //
 //	{"partitions":[{"id":1,"labels":{"region":"eu"}},{"id":2,"closed":true}]}
 //
-// says which partitions there are from here on.
+// A table line precedes the first access to a table and is repeated when the table changes. A dropped column keeps
+// its position but has no name. "require" holds the partition labels that the table requires. Within "placement",
+// "program" is true if the policy is a plugin, "group" lists the key columns that identify a placement group, and
+// "group_name" is the name under which tables share placement groups.
 //
 //	{"table":{"id":7,"name":"orders","columns":[{"name":"tenant","type":"text"},{"name":"id","type":"bigint"}],
 //	 "key":["tenant","id"],"placement":{"policy":"column","options":{"placement.columns":"tenant"},"static":true,"columns":["tenant"]}}}
 //
-// describes a table (here on two lines), before it is first touched and when it has changed.
-// Columns keep their places: one that was dropped has no name. "require" holds the labels
-// that the table requires, "program" says that the policy is a program. "group" in placement holds the columns of the
-// key that tell the table's groups apart, "group_name" what tables with the same groups have in common.
+// A touches line is a command that took effect: an autocommit statement or a whole transaction.
 //
 //	{"touches":[{"table":7,"kind":"create","key":["acme","1"],"values":["acme","1"],"bytes":70},
-//	            {"table":7,"kind":"read","range":["acme"]}],"at":"2026-03-01T12:00:01.5Z"}
+//	 {"table":7,"kind":"read","range":["acme"]}],"at":"2026-03-01T12:00:01.5Z"}
 //
-// is a command that took effect: a statement outside of transactions, or a whole
-// transaction. A touch is of one object (key), or of a range of them: all that have the
-// values of range in the first columns of the key; all of the table where there are none.
-// kind is read, create, update or delete. Values are texts as PostgreSQL writes them, or
-// null; those of a created object are in the order of the table's columns, cut after 1024
-// bytes; bytes says how long the row was about. An update has in set the values of
-// columns, by name, that it set to what the statement said itself; others are not known.
-// "more" counts touches that were left out of a line that would have become too long.
+// Each element is an access to one object ("key") or to all objects with a given key prefix ("range"; an empty
+// prefix means the whole table). "kind" is read, create, update or delete. Values are in PostgreSQL's text format,
+// or null, and column values are truncated to 1024 bytes. A create has "values", in column order, and "bytes", the
+// approximate row size. An update has "set", which holds by column name only the new values that the statement
+// itself supplied. "more" counts the accesses that were omitted because the line would have been too long.
+//
+// A dropped line counts commands that were not recorded because the disk was too slow.
 //
 //	{"dropped":12}
 //
-// counts commands that were not recorded, because the disk was too slow.
-//
-// A file belongs to one node. It holds values of the application: it is as secret as the
-// data.
+// Each node writes its own file. A trace contains application values, so protect it like the data itself.
 package trace

@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// Version is that of the format.
+// Version is the version of the trace format.
 const Version = 1
 
-// Line is a line of a trace. One of the first five fields is set.
+// Line is one line of a trace. Exactly one of the first five fields is set.
 type Line struct {
 	Trace      *Header     `json:"trace,omitempty"`
 	Partitions []Partition `json:"partitions,omitempty"`
 	Table      *Table      `json:"table,omitempty"`
 	Touches    []Touched   `json:"touches,omitempty"`
-	Dropped    int64       `json:"dropped,omitempty"` // commands
+	Dropped    int64       `json:"dropped,omitempty"` // number of commands that were not recorded
 
-	// At and More belong to Touches.
+	// At and More are set only together with Touches. At is the time of the command.
 	At   time.Time `json:"at,omitzero"`
-	More int       `json:"more,omitempty"` // touches that were left out
+	More int       `json:"more,omitempty"` // number of accesses omitted from this line
 }
 
-// Header begins a recording.
+// Header is the first line of a recording.
 type Header struct {
 	Version int       `json:"version"`
 	Node    string    `json:"node,omitempty"`
 	At      time.Time `json:"at,omitzero"`
 }
 
-// Partition is a partition as its operator has described it.
+// Partition holds the operator's settings for a partition.
 type Partition struct {
 	ID     uint32            `json:"id"`
 	Labels map[string]string `json:"labels,omitempty"`
@@ -41,49 +41,49 @@ type Table struct {
 	Schema    string            `json:"schema,omitempty"`
 	Name      string            `json:"name"`
 	Columns   []Column          `json:"columns"`
-	Key       []string          `json:"key"` // names of columns
+	Key       []string          `json:"key"` // names of the primary key columns
 	Placement Placement         `json:"placement"`
 	Require   map[string]string `json:"require,omitempty"`
 }
 
-// Column is a column of a table; one that was dropped has no name.
+// Column is a column of a table. A dropped column has no name.
 type Column struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
 }
 
-// Placement is how the table is placed.
+// Placement describes a table's placement policy.
 type Placement struct {
 	Policy  string            `json:"policy"`
 	Options map[string]string `json:"options,omitempty"`
-	Program bool              `json:"program,omitempty"` // the policy is a program
-	// Static says that homes follow from the columns of the key that Columns names; from
-	// the whole key where it names none.
+	Program bool              `json:"program,omitempty"` // the policy is a plugin
+	// Static is true if objects are placed by hashing the key columns listed in Columns, or the whole key if
+	// Columns is empty.
 	Static  bool     `json:"static,omitempty"`
 	Columns []string `json:"columns,omitempty"`
-	// Group holds the first columns of the key, where rows with equal values in them live together, and GroupName what
-	// tables have in common whose rows are in the same groups.
+	// Group holds the leading key columns that identify a placement group, if the table uses them. Tables with the
+	// same GroupName share their placement groups.
 	Group     []string `json:"group,omitempty"`
 	GroupName string   `json:"group_name,omitempty"`
 }
 
-// Touched is an object, or a range of objects, that a command has touched.
+// AccessRecord is the stored form of an Access: an object or key range that a command read or wrote.
 type Touched struct {
 	Table uint32 `json:"table"`
 	Kind  Kind   `json:"kind"`
-	// Key holds the values of the key of an object; nil where a range is meant, which
-	// Range says: values of the key's first columns.
+	// Key holds the primary key values of a single object. It is nil for a range access, in which case Range holds
+	// the key prefix.
 	Key    []string           `json:"key,omitempty"`
 	Range  []string           `json:"range,omitempty"`
-	Values []*string          `json:"values,omitempty"` // of a created object; nil is NULL
-	Set    map[string]*string `json:"set,omitempty"`    // of an updated one
-	Bytes  int64              `json:"bytes,omitempty"`  // of a created one
+	Values []*string          `json:"values,omitempty"` // column values of a create; nil is NULL
+	Set    map[string]*string `json:"set,omitempty"`    // new values of an update, by column name
+	Bytes  int64              `json:"bytes,omitempty"`  // approximate row size of a create
 }
 
-// Kind is what was done to what was touched.
+// AccessKind is the operation that an access performed.
 type Kind uint8
 
-// The kinds.
+// The kinds of access.
 const (
 	Read Kind = iota
 	Create
@@ -93,7 +93,7 @@ const (
 
 var kinds = [...]string{Read: "read", Create: "create", Update: "update", Delete: "delete"}
 
-// String names the kind.
+// String returns the kind's name.
 func (k Kind) String() string {
 	if int(k) < len(kinds) {
 		return kinds[k]
@@ -101,15 +101,15 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// MarshalText writes the kind's name.
+// MarshalText encodes the kind as its name.
 func (k Kind) MarshalText() ([]byte, error) {
 	if int(k) >= len(kinds) {
-		return nil, fmt.Errorf("trace: there is no kind %d", k)
+		return nil, fmt.Errorf("trace: invalid access kind %d", k)
 	}
 	return []byte(kinds[k]), nil
 }
 
-// UnmarshalText reads the kind's name.
+// UnmarshalText parses a kind's name.
 func (k *Kind) UnmarshalText(text []byte) error {
 	for i, name := range kinds {
 		if name == string(text) {
@@ -117,5 +117,5 @@ func (k *Kind) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("trace: there is no kind %q", text)
+	return fmt.Errorf("trace: invalid access kind %q", text)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 )
 
-// readLine bounds a line that is read, in bytes. What Recorder writes is shorter.
+// maxReadLineBytes is the longest line that a Reader accepts. A Recorder writes shorter lines.
 const readLine = 64 << 20
 
 // Reader reads a trace.
@@ -17,16 +17,15 @@ type Reader struct {
 	line  int
 }
 
-// NewReader reads a trace from r.
+// NewReader returns a Reader that reads a trace from r.
 func NewReader(r io.Reader) *Reader {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 0, 64<<10), readLine)
 	return &Reader{lines: s}
 }
 
-// Next returns the next line; io.EOF at the end. An error tells the number of the line
-// that is none. The last line of a recording may be cut off, as a crash leaves it: it is
-// passed over.
+// Next returns the next line, or io.EOF at the end. The error for a malformed line includes its line number. A
+// malformed last line of a recording is skipped, because a crash can leave it truncated.
 func (r *Reader) Next() (*Line, error) {
 	var torn error
 	for r.lines.Scan() {

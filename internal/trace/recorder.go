@@ -13,33 +13,32 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Config of a Recorder. Zero values mean the defaults, where there are some.
+// Config configures a Recorder. Zero values select the defaults.
 type Config struct {
-	// File is appended to. Required.
+	// File is the path of the trace file, which is appended to. Required.
 	File string
-	// Size bounds what is kept on disk, in bytes: where half of it is reached, the file
-	// becomes <File>.1, in the place of an older one, and a new one is begun. Default:
-	// 100 MB.
+	// Size limits the disk usage, in bytes. When the file reaches half of Size, it is renamed to <File>.1,
+	// replacing any older one, and a new file is started. Default: 100 MB.
 	Size int64
 	Node object.NodeID
-	// Catalog tells of partitions. Required.
+	// Catalog returns the current catalog snapshot, which supplies the partitions. Required.
 	Catalog func() *catalog.Snapshot
-	// Queue bounds the commands that wait to be written, QueueBytes their lines. Defaults:
-	// 4096 and 32 MiB.
+	// Queue limits the number of commands that wait to be written, and QueueBytes limits their total size.
+	// Defaults: 4096 and 32 MiB.
 	Queue      int
 	QueueBytes int64
-	// LineBytes bounds a line, about. Default: 1 MiB.
+	// LineBytes is the approximate maximum length of a line. Default: 1 MiB.
 	LineBytes int
-	Clock     func() time.Time // nil: time.Now
-	Logger    *slog.Logger     // nil: discarded
+	Clock     func() time.Time // nil means time.Now
+	Logger    *slog.Logger     // nil discards log output
 }
 
 func (c Config) withDefaults() (Config, error) {
 	switch {
 	case c.File == "":
-		return c, errors.New("trace: the file is missing")
+		return c, errors.New("trace: Config.File is required")
 	case c.Catalog == nil:
-		return c, errors.New("trace: the catalog is missing")
+		return c, errors.New("trace: Config.Catalog is required")
 	}
 	if c.Size == 0 {
 		c.Size = 100_000_000
@@ -62,26 +61,26 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// Recorder writes a trace. Record may be called from many goroutines.
+// Recorder writes a trace. Record is safe for concurrent use.
 type Recorder struct {
 	cfg     Config
 	queue   chan command
-	waiting atomic.Int64 // bytes in the queue
-	dropped atomic.Int64 // commands
+	waiting atomic.Int64 // total size of the queued lines
+	dropped atomic.Int64 // number of commands that were not recorded
 
-	mu     sync.RWMutex // held for reading while the queue is sent to
+	mu     sync.RWMutex // read-locked while sending to queue, so that Close cannot close it then
 	closed bool
-	done   chan struct{} // closed when the writer has ended
-	err    error         // of the writer, once done
+	done   chan struct{} // closed when writeLoop has exited
+	err    error         // result of writeLoop; valid after done is closed
 }
 
-// command is a line that waits to be written, and the tables that it refers to.
+// queuedCommand is an encoded line that waits to be written, with the tables that it refers to.
 type command struct {
 	tables []*catalog.Table
 	line   []byte
 }
 
-// NewRecorder begins a recording.
+// NewRecorder opens the trace file and starts a recording.
 func NewRecorder(cfg Config) (*Recorder, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -96,15 +95,15 @@ func NewRecorder(cfg Config) (*Recorder, error) {
 	return r, nil
 }
 
-// Record records a command that touched n things. It does not block: where the writer
-// cannot keep up, the command is dropped, and counted. touch is not called afterwards.
+// Record records a command with n accesses, which it obtains by calling touch. It never blocks: if the writer
+// cannot keep up, the command is dropped and counted. touch is not called after Record returns.
 func (r *Recorder) Record(n int, touch func(i int) Touch) {
 	if n == 0 {
 		return
 	}
 	c, err := r.encode(n, touch)
 	if err != nil {
-		r.cfg.Logger.Error("a command cannot be traced", "error", err)
+		r.cfg.Logger.Error("could not trace command", "error", err)
 		r.dropped.Add(1)
 		return
 	}
@@ -149,7 +148,7 @@ func (r *Recorder) encode(n int, touch func(i int) Touch) (command, error) {
 	return c, err
 }
 
-// size is about how long the touch is in a line.
+// size estimates the record's length as JSON.
 func (t *Touched) size() int {
 	size := 40
 	for _, k := range t.Key {
@@ -168,11 +167,11 @@ func (t *Touched) size() int {
 	return size
 }
 
-// Dropped counts commands that were not recorded.
+// Dropped returns the number of commands that were not recorded.
 func (r *Recorder) Dropped() int64 { return r.dropped.Load() }
 
-// Close writes what waits, and ends the recording. The error says that not all could
-// be written. Calling it again gives the same answer.
+// Close writes the queued commands and closes the file. It returns an error if any write failed. Further calls
+// return the same result.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	if !r.closed {
@@ -184,10 +183,10 @@ func (r *Recorder) Close() error {
 	return r.err
 }
 
-// write is the goroutine that owns the file.
+// writeLoop runs in the goroutine that owns the file. It writes queued commands until the queue is closed.
 func (r *Recorder) write(w *writer) {
 	defer close(r.done)
-	var told int64 // of those dropped
+	var told int64 // dropped commands already reported in the trace
 	for c := range r.queue {
 		r.waiting.Add(-int64(len(c.line)))
 		if r.err != nil {
@@ -203,7 +202,7 @@ func (r *Recorder) write(w *writer) {
 			r.err = w.out.Flush()
 		}
 		if r.err != nil {
-			r.cfg.Logger.Error("the trace cannot be written; no more is", "file", r.cfg.File, "error", r.err)
+			r.cfg.Logger.Error("could not write trace; recording stopped", "file", r.cfg.File, "error", r.err)
 		}
 	}
 	if dropped := r.dropped.Load(); r.err == nil && dropped > told {
@@ -212,10 +211,10 @@ func (r *Recorder) write(w *writer) {
 	r.err = errors.Join(r.err, w.close())
 }
 
-// previous is the name of the file before the last change.
+// rotatedName returns the name that a trace file gets when it is rotated.
 func previous(file string) string { return file + ".1" }
 
-// openFile opens a file to append to, and tells its size.
+// openFile opens a file for appending and returns its current size.
 func openFile(name string) (*os.File, int64, error) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

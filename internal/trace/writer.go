@@ -10,20 +10,20 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// writer writes the lines of a trace into its file, and what they refer to before them.
-// It belongs to one goroutine.
+// fileWriter writes commands to the trace file, each preceded by any table and partition lines that it needs. It is
+// not safe for concurrent use.
 type writer struct {
 	cfg  Config
 	file *os.File
 	out  *bufio.Writer
 	size int64
 
-	tables     map[object.TableID]*catalog.Table // as they stand in the file
-	snapshot   *catalog.Snapshot                 // whose partitions were compared last
-	partitions []byte                            // the line of them
+	tables     map[object.TableID]*catalog.Table // the table versions last written to this file
+	snapshot   *catalog.Snapshot                 // the snapshot whose partitions were last checked for changes
+	partitions []byte                            // the partitions line last written
 }
 
-// open begins a recording at the end of the file.
+// open opens the file and appends the header of a new recording.
 func (w *writer) open() error {
 	f, size, err := openFile(w.cfg.File)
 	if err != nil {
@@ -31,7 +31,7 @@ func (w *writer) open() error {
 	}
 	w.file, w.out, w.size = f, bufio.NewWriterSize(f, 64<<10), size
 	w.tables, w.snapshot, w.partitions = make(map[object.TableID]*catalog.Table), nil, nil
-	if size > 0 { // the last line may have been cut off
+	if size > 0 { // terminate a last line that a crash may have truncated
 		if err := w.bytes(nil); err != nil {
 			return err
 		}
@@ -47,7 +47,8 @@ func (w *writer) close() error {
 	return err
 }
 
-// command writes the line of a command, behind those of its tables.
+// writeCommand writes a command's line. Before that it rotates the file if necessary and writes any changed
+// partition and table definitions.
 func (w *writer) command(c command) error {
 	if w.size > w.cfg.Size/2 {
 		if err := w.change(); err != nil {
@@ -79,7 +80,7 @@ func (w *writer) command(c command) error {
 	return w.bytes(c.line)
 }
 
-// change puts the file aside and begins another.
+// rotate renames the current file and starts a new one.
 func (w *writer) change() error {
 	if err := w.close(); err != nil {
 		return err

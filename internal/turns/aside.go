@@ -7,22 +7,23 @@ import (
 	"unsafe"
 )
 
-// Stopper ends long work with its error, as a context does.
+// Stopper cancels long-running work: the work must stop once Err returns an error. A context.Context is a Stopper.
 type Stopper interface{ Err() error }
 
-// asides has a place for each step that runs aside. It bounds what ended statements leave behind.
+// detachedSlots is a semaphore for RunDetached. It limits the background work that cancelled statements can leave
+// running.
 var asides = make(chan struct{}, processors)
 
-// Aside runs a step that cannot be cut into pieces on another goroutine, and waits for it until stop fails. Then the step
-// runs on to its end, and its result is dropped: so it must write nothing but its result, and read only what never changes.
-// With a nil stop it is just called.
+// RunDetached makes an uninterruptible step cancellable. It runs step on another goroutine and waits until step
+// finishes or stop reports an error. After a cancellation, step runs to completion and its result is discarded. It
+// must therefore only read immutable data and have no side effects. If stop is nil, step is called directly.
 func Aside[T any](stop Stopper, step func() (T, error)) (T, error) {
 	if stop == nil {
 		return step()
 	}
 	var result, none T
 	var err error
-	done := make(chan any, 1) // with the step's panic
+	done := make(chan any, 1) // receives the step's panic value, or nil
 	var ended <-chan struct{}
 	var tick <-chan time.Time
 	if ctx, ok := stop.(context.Context); ok {
@@ -54,8 +55,9 @@ func Aside[T any](stop Stopper, step func() (T, error)) (T, error) {
 	}
 }
 
-// Compile calls a compiler whose time grows faster than its source: aside, with a copy, unless the source is short. One of
-// LargeBytes it has to refuse at once.
+// Compile calls compile, whose running time may be superlinear in the length of source. Unless source is short, it
+// uses RunDetached with a copy of source. A source of LargeBytes or more is passed to compile directly, which must
+// reject it immediately.
 func Compile[T any](stop Stopper, source string, compile func(string) (T, error)) (T, error) {
 	const short = 128
 	if len(source) < short || len(source) >= LargeBytes {
@@ -65,10 +67,11 @@ func Compile[T any](stop Stopper, source string, compile func(string) (T, error)
 	return Aside(stop, func() (T, error) { return compile(own) })
 }
 
-// LargeBytes is the size from which on memory takes a millisecond or more to be cleared, or copied.
+// LargeBytes is the size from which clearing or copying memory takes a millisecond or more.
 const LargeBytes = 4 << 20
 
-// Grow is slices.Grow for a list that may be large: that is allocated aside, and copied in pieces.
+// Grow is a cancellable slices.Grow. It allocates a large slice with RunDetached and copies the elements in
+// batches.
 func Grow[T any](stop Stopper, list []T, n int) ([]T, error) {
 	if n <= cap(list)-len(list) {
 		return list, nil
@@ -87,7 +90,8 @@ func Grow[T any](stop Stopper, list []T, n int) ([]T, error) {
 	return grown, nil
 }
 
-// Append is append for lists that may be large: see Grow. After an error the list may have some of more.
+// Append is a cancellable append for slices that may be large (see Grow). After an error, the result may contain
+// some elements of more.
 func Append[T any](stop Stopper, list, more []T) (_ []T, err error) {
 	piece := LargeBytes / 16 / int(unsafe.Sizeof(list[0]))
 	if stop == nil || len(list)+len(more) <= piece {

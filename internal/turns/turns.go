@@ -1,9 +1,12 @@
-// Package turns has long computations take turns, so that they leave a processor to short ones.
+// Package turns runs long computations in time slices, so that one processor stays free for short statements. It
+// also has helpers that make uninterruptible steps cancellable (RunDetached).
 //
-// Go's scheduler knows no priorities: where each processor has something long to compute, a goroutine
-// that becomes ready waits for some milliseconds, and what comes from the network is noticed as late.
-// A statement passes several goroutines. (What takes no turns is left to the operating system: shareProcessors in
-// server/ssmr-server.)
+// Go's scheduler has no priorities. If every processor is busy with a long computation, a goroutine that becomes
+// runnable waits for several milliseconds, and network input is noticed equally late. A statement passes through
+// several goroutines, so these delays add up.
+//
+// Work that does not use time slices is left to the operating system's scheduler. See shareProcessors in
+// server/ssmr-server.
 package turns
 
 import (
@@ -11,31 +14,35 @@ import (
 	"time"
 )
 
-// Length is that of a turn: of the first one too, which is had without waiting.
+// SliceDuration is the length of a time slice. A computation gets its first slice without waiting.
 const Length = time.Millisecond
 
-// Turns are those of a process. They are made by New; nil has nobody wait.
+// Scheduler assigns time slices to the long computations of a process. Create one with New. A nil Scheduler never
+// makes a computation wait.
 type Turns struct {
 	slots chan struct{}
 	check func() error
 }
 
-// processors are those that the process has begun with. It may have more threads later.
+// processors is GOMAXPROCS at process start. The process may raise GOMAXPROCS later.
 var processors = runtime.GOMAXPROCS(0)
 
-// New makes turns on all processors but one, and on one at least. check is asked before each turn but a computation's first, and may end it.
+// New returns a Scheduler that uses all processors but one, and at least one. check is called before each time
+// slice except a computation's first. If it returns an error, the computation is aborted.
 func New(check func() error) *Turns { return &Turns{make(chan struct{}, max(1, processors-1)), check} }
 
-// Turn is the last one of a computation. The zero value is that of one that begins.
+// TimeSlice is the current time slice of one computation. A computation starts with the zero value.
 type Turn struct {
 	ends  time.Time
-	timer *time.Timer // gives its slot back; nil: it has none
-	err   error       // that has ended the computation
+	timer *time.Timer // releases the slot when the slice ends; nil if no slot is held
+	err   error       // the error that aborted the computation
 }
 
-// Next is called by a computation from time to time, several times in a turn. At the end of its turn
-// it waits for the next one, behind all who wait already. The error is that of New's check, and is returned
-// from then on: who could not return it at once has gone on with a result that means nothing.
+// Next must be called by a computation several times per time slice. If the slice has ended, Next waits for another
+// one, in first-come, first-served order.
+//
+// Next returns the error of the check function that was passed to New. The error is sticky, because a caller that
+// could not propagate it immediately has continued with an invalid result.
 func (t *Turns) Next(turn *Turn) error {
 	if t == nil || turn.err != nil {
 		return turn.err
@@ -50,7 +57,7 @@ func (t *Turns) Next(turn *Turn) error {
 			return turn.err
 		}
 		t.slots <- struct{}{}
-		// Nobody has to end a turn: its computation may be over before, or wait for something.
+		// A timer releases the slot, because the computation may finish or block without calling Next again.
 		turn.timer = time.AfterFunc(Length, func() { <-t.slots })
 		now = time.Now()
 	}
@@ -58,7 +65,8 @@ func (t *Turns) Next(turn *Turn) error {
 	return nil
 }
 
-// Yield gives others what is left of a turn that was waited for. The computation waits for another one when it goes on.
+// Yield releases the rest of the current time slice to other computations, unless it is the first slice. The
+// following call of Next waits for a new slice.
 func (t *Turns) Yield(turn *Turn) {
 	if turn.timer != nil && turn.timer.Stop() {
 		turn.ends = turn.ends.Add(-Length)

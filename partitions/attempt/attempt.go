@@ -7,71 +7,69 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Kind says what a Step has done.
+// StepKind identifies the action of a Step.
 type Kind uint8
 
-// The kinds of steps, and what is reported of each.
+// The kinds of steps. Each comment names the Attempt method that reports the step's result.
 const (
-	// Prepare: send the participant its part. Voted, or Lost.
+	// Prepare sends the participant its part of the transaction. Report the result with Voted or Lost.
 	Prepare Kind = iota + 1
-	// Resolve: ask the participant. Resolved; to be tried until there is an answer.
-	// The answer to a Prepare that is under way may come all the same, and may be
-	// reported.
+	// Resolve asks the participant for the transaction's state. Retry until it responds, and report the result with
+	// Resolved. The response to an in-flight Prepare may still arrive and may also be reported.
 	Resolve
-	// Commit and Abort: have the participant conclude. Concluded; to be tried until
-	// there is an answer.
+	// Commit and Abort send the decision to the participant. Retry until it responds, and then call Finalized.
 	Commit
 	Abort
-	// Forget: the participant need not remember the transaction. Forgotten, whether
-	// there was an answer or not. See the package comment for Recover and Finish.
+	// Forget tells the participant that it need not remember the transaction. Call Forgotten whether or not it
+	// responds. See also Recover and Finish.
 	Forget
 )
 
-// Step is something to be done at one participant.
+// Step is an action that the caller must perform on one participant.
 type Step struct {
 	Kind      Kind
 	Partition object.PartitionID
-	// Wait has a Prepare wait in the participant's queue.
+	// Wait makes a Prepare wait for locks in the participant's lock queue.
 	Wait bool
 }
 
-// Vote is what a Prepare has come to.
+// Vote is the result of a Prepare.
 type Vote uint8
 
-// The votes.
+// The possible votes.
 const (
-	// Yes: the participant is prepared.
+	// Yes means that the participant is prepared.
 	Yes Vote = iota + 1
-	// No: it holds nothing and never will, or the command was not sent.
+	// No means that the participant holds no locks and will never be prepared, or that the command was not sent.
 	No
-	// NoHolding: it will not be prepared, but may hold locks of earlier commands.
+	// NoWithLocks means that the participant will never be prepared, but may hold locks from earlier commands.
 	NoHolding
 )
 
-// Decision is what became of the transaction.
+// Decision is the outcome of the transaction.
 type Decision uint8
 
-// The decisions. Undecided is the only one that changes.
+// The possible decisions. Committed and NotCommitted are final.
 const (
 	Undecided Decision = iota
 	Committed
 	NotCommitted
 )
 
-// standing is what is known of a participant.
+// participantState is the coordinator's view of one participant's progress.
 type standing uint8
 
 const (
-	idle      standing = iota // nothing was sent
-	asked                     // a Prepare is under way
-	lost                      // whether it is prepared is not known, and is to be resolved
-	resolving                 // a Resolve is under way, and a Prepare may be
+	idle      standing = iota // nothing has been sent yet
+	asked                     // a Prepare is in flight
+	lost                      // the outcome of Prepare is unknown and must be resolved
+	resolving                 // a Resolve is in flight, and possibly a Prepare
 	prepared
-	refused    // it is not prepared, never will be, and holds nothing
-	held       // it is not prepared and never will be, but may hold something
-	concluding // a Commit or Abort is under way
+	refused    // will never be prepared, and holds no locks
+	held       // will never be prepared, but may hold locks
+	concluding // a Commit or Abort is in flight
 	concluded
-	forgetting // a Forget is under way
+	forgetting // a Forget is in flight
 	forgotten
 )
 
@@ -80,17 +78,17 @@ type participant struct {
 	standing standing
 }
 
-// Attempt is one attempt. It belongs to one goroutine at a time.
+// Attempt is the state of one two-phase commit attempt. It is not safe for concurrent use.
 type Attempt struct {
 	parts    []participant
-	ordered  bool // one participant after another
+	ordered  bool // prepare the participants one at a time
 	givenUp  bool
 	decision Decision
 }
 
-// New begins an attempt of which nothing was sent. participants are in ascending
-// order, without repetition. ordered has them prepared one after another, each
-// waiting for locks; otherwise all are at once, and none waits.
+// New starts an attempt for which nothing has been sent yet. participants must be sorted and free of duplicates. If
+// ordered is set, the participants are prepared one at a time and wait for locks. Otherwise they are prepared
+// concurrently and do not wait.
 func New(participants []object.PartitionID, ordered bool) *Attempt {
 	a := &Attempt{parts: make([]participant, len(participants)), ordered: ordered}
 	for i, p := range participants {
@@ -99,8 +97,8 @@ func New(participants []object.PartitionID, ordered bool) *Attempt {
 	return a
 }
 
-// Recover begins where another may have stopped at any point: every participant is
-// resolved.
+// Recover takes over a transaction whose coordinator may have stopped at any point. It starts by resolving every
+// participant.
 func Recover(participants []object.PartitionID) *Attempt {
 	a := New(participants, false)
 	for i := range a.parts {
@@ -109,8 +107,8 @@ func Recover(participants []object.PartitionID) *Attempt {
 	return a
 }
 
-// Finish begins where a participant is known to have been told of the commit: all
-// are told, and then to forget.
+// Finish takes over a transaction that at least one participant is known to have committed. It sends Commit and
+// then Forget to all participants.
 func Finish(participants []object.PartitionID) *Attempt {
 	a := New(participants, false)
 	for i := range a.parts {
@@ -120,11 +118,11 @@ func Finish(participants []object.PartitionID) *Attempt {
 	return a
 }
 
-// Decision returns what is decided. The caller may be answered as soon as it is not
-// Undecided: nothing that happens later, here or elsewhere, changes it.
+// Decision returns the current decision. Any value other than Undecided is final on all nodes, so it can be
+// reported to the client immediately.
 func (a *Attempt) Decision() Decision { return a.decision }
 
-// Finished reports that nothing is left to be done or waited for.
+// Finished reports whether all steps have completed and no more will follow.
 func (a *Attempt) Finished() bool {
 	for i := range a.parts {
 		switch a.parts[i].standing {
@@ -144,14 +142,14 @@ func (a *Attempt) Finished() bool {
 	return a.decision != Undecided
 }
 
-// Released reports that the transaction was not committed and no participant holds
-// anything of it: another attempt would not meet it.
+// Released reports whether the transaction has aborted and all participants have released its locks. A retry then
+// cannot conflict with this attempt.
 func (a *Attempt) Released() bool { return a.decision == NotCommitted && a.Finished() }
 
-// Steps returns what is to be done now and was not returned before.
+// Steps returns the steps that are now due. Each step is returned only once.
 func (a *Attempt) Steps() []Step { return a.AppendSteps(nil) }
 
-// AppendSteps is Steps behind dst.
+// AppendSteps is like Steps, but appends the steps to dst.
 func (a *Attempt) AppendSteps(dst []Step) []Step {
 	if a.decision == Undecided {
 		dst = a.prepares(dst)
@@ -182,7 +180,7 @@ func (a *Attempt) AppendSteps(dst []Step) []Step {
 	return dst
 }
 
-// prepares appends the Prepares that are due.
+// appendPrepares appends the Prepare steps that are due.
 func (a *Attempt) prepares(dst []Step) []Step {
 	if a.givenUp {
 		return dst
@@ -200,8 +198,7 @@ func (a *Attempt) prepares(dst []Step) []Step {
 	return dst
 }
 
-// Voted reports the answer to a Prepare. One that comes when the participant was
-// resolved already changes nothing.
+// Voted records the response to a Prepare. It has no effect if the participant was already resolved.
 func (a *Attempt) Voted(id object.PartitionID, v Vote) {
 	p := a.part(id)
 	if p.standing != asked && p.standing != lost && p.standing != resolving {
@@ -218,17 +215,15 @@ func (a *Attempt) Voted(id object.PartitionID, v Vote) {
 	a.decide()
 }
 
-// Lost reports that a Prepare has no answer: it may have been executed, or may be
-// still.
+// Lost records that a Prepare got no response. It may have been executed, or may still be executed.
 func (a *Attempt) Lost(id object.PartitionID) {
 	if p := a.part(id); p.standing == asked {
 		p.standing = lost
 	}
 }
 
-// GiveUp says that the caller does not want the transaction any more. Nothing more is
-// prepared; what is under way is resolved. The transaction may be committed all the
-// same.
+// GiveUp records that the caller wants to cancel the transaction. No more participants are prepared, and those with
+// a Prepare in flight are resolved. The transaction may still commit.
 func (a *Attempt) GiveUp() {
 	if a.givenUp || a.decision != Undecided {
 		return
@@ -245,14 +240,14 @@ func (a *Attempt) GiveUp() {
 	a.decide()
 }
 
-// Resolved reports the answer to a Resolve.
+// Resolved records the response to a Resolve.
 func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState) {
 	p := a.part(id)
 	known := p.standing != resolving
 	switch state {
 	case command.TransactionCommitted:
-		// Somebody saw all of them prepared. It is concluded here, and remembered until
-		// it is forgotten, which takes that all have concluded.
+		// Another coordinator saw all participants prepared. This participant has committed, and must remember the
+		// transaction until all the others have committed as well.
 		p.standing = concluded
 		if a.decision == Undecided {
 			a.commit()
@@ -270,8 +265,8 @@ func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState
 	a.decide()
 }
 
-// commit decides for commit where a participant has been told so: the others are
-// prepared, or have concluded, or even forgotten.
+// commit sets the decision to Committed after learning that one participant has committed. Each other participant
+// is then prepared, has committed, or has already forgotten the transaction.
 func (a *Attempt) commit() {
 	a.decision = Committed
 	for i := range a.parts {
@@ -281,21 +276,21 @@ func (a *Attempt) commit() {
 	}
 }
 
-// Concluded reports that a Commit or Abort was executed.
+// Finalized records that a participant has executed a Commit or Abort.
 func (a *Attempt) Concluded(id object.PartitionID) {
 	if p := a.part(id); p.standing == concluding {
 		p.standing = concluded
 	}
 }
 
-// Forgotten reports that a Forget was executed, or will not be.
+// Forgotten records that a Forget was executed or skipped.
 func (a *Attempt) Forgotten(id object.PartitionID) {
 	if p := a.part(id); p.standing == forgetting {
 		p.standing = forgotten
 	}
 }
 
-// decide draws the conclusion from what the participants are.
+// decide sets the decision if the participants' states determine it.
 func (a *Attempt) decide() {
 	if a.decision != Undecided {
 		return
@@ -326,26 +321,25 @@ func (a *Attempt) all(of ...standing) bool {
 	return true
 }
 
-// part returns a participant. A report of another partition is a mistake of the
-// driver.
+// part returns the participant with the given ID. It panics for any other partition, which is a bug in the caller.
 func (a *Attempt) part(id object.PartitionID) *participant {
 	for i := range a.parts {
 		if a.parts[i].id == id {
 			return &a.parts[i]
 		}
 	}
-	panic(fmt.Sprintf("attempt: partition %d takes no part", id))
+	panic(fmt.Sprintf("attempt: partition %d is not a participant", id))
 }
 
-// String names the kind.
+// String returns the name of the step kind.
 func (k Kind) String() string {
 	return nameOf(int(k), "none", "prepare", "resolve", "commit", "abort", "forget")
 }
 
-// String names the decision.
+// String returns the name of the decision.
 func (d Decision) String() string { return nameOf(int(d), "undecided", "committed", "not committed") }
 
-// String names the vote.
+// String returns the name of the vote.
 func (v Vote) String() string { return nameOf(int(v), "none", "yes", "no", "no, holding") }
 
 func nameOf(i int, names ...string) string {

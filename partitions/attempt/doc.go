@@ -1,29 +1,29 @@
-// Package attempt decides one attempt to commit a transaction over several
-// partitions: what to send to whom, and when it is committed.
+// Package attempt implements the coordinator's logic for one attempt at two-phase commit. It determines which
+// messages to send to which partitions, and when the transaction is committed.
 //
-// An Attempt is pure: it has no goroutine, no clock and does no I/O. Who drives it
-// does what Steps says, in any order and side by side, and reports what came of it;
-// then it asks for Steps again. The Client of package partitions drives it over the
-// network, leaders drive it to recover transactions of others, simulations drive it
-// against a world of their own.
+// An Attempt is a pure state machine without goroutines, clocks or I/O. The caller performs the steps that Steps
+// returns, concurrently and in any order. It reports each result and then calls Steps again. The Client in package
+// partitions drives an Attempt over the network, partition leaders drive one to recover orphaned transactions, and
+// tests drive one in simulation.
 //
 //	a := attempt.New(participants, false)
 //	for !a.Finished() {
 //		for _, step := range a.Steps() {
-//			go perform(step) // and report: a.Voted, a.Lost, a.Resolved, a.Concluded, a.Forgotten
+//			go perform(step) // and report: a.Voted, a.Lost, a.Resolved, a.Finalized, a.Forgotten
 //		}
 //		...
 //	}
 //
-// What it rests on, of each partition:
+// The protocol requires these guarantees from each partition:
 //
-//   - Prepare is executed at most once, and a participant is prepared from the moment
-//     when its log holds the yes until Conclude.
-//   - Resolve says what the participant is, and if it is not prepared never lets it be.
-//   - Conclude and Forget are idempotent.
+//   - Prepare is executed at most once. A participant is prepared from the moment its log holds a yes vote until it
+//     executes Commit or Abort.
+//   - Resolve returns the participant's state. If the participant is not prepared, Resolve also prevents it from
+//     ever being prepared.
+//   - Commit, Abort and Forget are idempotent.
 //
-// So the transaction is committed at the moment when every participant is prepared,
-// and can never be once one of them has said no or was resolved as not prepared: that
-// is all that Decision goes by. Any number of attempts for one transaction (one New, the
-// others Recover) come to the same decision, wherever they are stopped.
+// The transaction is therefore committed as soon as every participant is prepared. It can never commit once a
+// participant has voted no or was resolved as not prepared. Decision depends on nothing else. Any number of
+// Attempts for one transaction (one from New, the others from Recover) reach the same decision, no matter where
+// each is interrupted.
 package attempt

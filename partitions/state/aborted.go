@@ -11,19 +11,19 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// aborted are the transactions that must not be prepared here, because somebody has
-// asked about them when they were not. For each coordinating node the newest are
-// remembered one by one; all up to its floor are aborted.
+// abortedTransactions holds the transactions that must never be prepared here, because recovery asked for their
+// status before they were prepared. For each coordinator node, the newest ones are listed individually. All
+// transactions up to that node's floor count as aborted.
 type aborted struct {
 	nodes map[object.NodeID]*abortedOf
 }
 
 type abortedOf struct {
 	floor attempt
-	list  []attempt // ascending, above floor
+	list  []attempt // ascending; all greater than floor
 }
 
-// attempt is a transaction of a node.
+// transactionNumber identifies a transaction among those of one coordinator node.
 type attempt struct{ incarnation, sequence uint64 }
 
 func attemptOf(t object.TransactionID) attempt { return attempt{t.Incarnation, t.Sequence} }
@@ -47,8 +47,8 @@ func (a *aborted) has(t object.TransactionID) bool {
 	return found
 }
 
-// abortFor remembers that a transaction must not be prepared. It is false where there is
-// no room for another node.
+// recordAbort records that t must never be prepared. It returns false if t's coordinator is new and the limit on
+// the number of nodes has been reached.
 func (x *entry) abortFor(t object.TransactionID) bool {
 	a := &x.m.aborted
 	if a.has(t) {
@@ -104,7 +104,7 @@ func (a *aborted) load(r storage.Reader) error {
 			of = new(abortedOf)
 			a.nodes[t.Node] = of
 		}
-		of.list = append(of.list, attemptOf(t)) // in the order of the keys
+		of.list = append(of.list, attemptOf(t)) // the scan is in key order, so the list stays sorted
 		return nil
 	})
 }

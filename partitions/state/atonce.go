@@ -8,10 +8,13 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Groups that move between partitions of one log do so in one entry: both partitions get the same Depart. What leaves one is taken by
-// the other from its answer, on each replica. So the rows are neither in the log nor in outgoing markers, and nobody ever waits for them.
+// A placement group moves between two partitions of the same Raft group in a single log entry. Both partitions
+// receive the same Depart command. On each replica, the destination takes the rows directly from the source's
+// result. The rows therefore appear neither in the log nor in outgoing markers, and no request has to wait for them
+// to arrive.
 
-// considerMove finds out whether groups can leave, or come, now. The answer is a refusal, or nil.
+// checkSingleEntryMove checks whether the placement groups can leave or enter this partition now. It returns nil if
+// they can, and a rejection otherwise.
 func (x *entry) considerMove(b *command.Depart) (answer any, err error) {
 	live := x.m.live
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, b.Move, "")
@@ -23,7 +26,7 @@ func (x *entry) considerMove(b *command.Depart) (answer any, err error) {
 	case b.Move < live.Floor, found && state[0] == stored.MoveSettled:
 		return refuse(b, command.Superseded), nil
 	case !live.KnowsSpans(b), slices.ContainsFunc(b.Spans, func(s command.Span) bool { return !live.Knows(s.Start.Table()) }),
-		slices.ContainsFunc(b.Objects, func(id object.ID) bool { return !live.Knows(id.Table()) }): // all tables with these groups were dropped
+		slices.ContainsFunc(b.Objects, func(id object.ID) bool { return !live.Knows(id.Table()) }): // all tables of these placement groups were dropped
 		return refuse(b, command.SchemaNew), nil
 	case !x.m.locks.Idle() && x.waits(b):
 		return refuse(b, command.Locked), nil
@@ -31,7 +34,8 @@ func (x *entry) considerMove(b *command.Depart) (answer any, err error) {
 	return nil, nil
 }
 
-// moveAtOnce carries a Depart out at one of both partitions. The new one takes the rows out of the answer of the other.
+// applySingleEntryMove applies a Depart on either the source or the destination partition. The destination takes
+// the rows from the source's result, which is the last element of earlier.
 func (x *entry) moveAtOnce(b *command.Depart, earlier []any) (*command.Departed, error) {
 	if b.To != x.m.partition {
 		return x.depart(b, true)
@@ -40,7 +44,7 @@ func (x *entry) moveAtOnce(b *command.Depart, earlier []any) (*command.Departed,
 	if len(earlier) > 0 {
 		departed, _ = earlier[len(earlier)-1].(*command.Departed)
 	}
-	if departed == nil { // no node of ours sends that
+	if departed == nil { // a correct node never sends such an entry
 		return refuse(b, command.Superseded).(*command.Departed), nil
 	}
 	arrive := b.Arrival(departed)

@@ -15,52 +15,60 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/schema"
 )
 
-// What a command may cost that is evaluated when it is applied. These bounds decide only what is
-// proposed, so they may change.
+// Limits on a command that is evaluated while the log is applied. They only decide what the leader proposes, so
+// they may change between versions.
 const (
-	// maxParameterBytes bounds the parameters of a command together.
+	// maxParameterBytes limits the total size of a command's parameters.
 	maxParameterBytes = 64 << 10
-	// maxUpdatedBytes bounds the rows that are updated together. None of them is a large one.
+	// maxUpdatedBytes limits the total size of the rows that a command updates. In addition, each row must be
+	// smaller than storage.LargeValue.
 	maxUpdatedBytes = 1 << 20
-	// maxCopiedBytes bounds what rows that are written or returned may have beyond those that were there, or were sent.
+	// maxCopiedBytes limits how much larger the written and returned rows may be than the rows that were stored or
+	// sent.
 	maxCopiedBytes = 4 << 20
-	// maxNodes bounds the nodes of expressions that are evaluated, for all targets together: some
+	// maxNodes limits the expression nodes that are evaluated, summed over all targets. It corresponds to a few
 	// milliseconds.
 	maxNodes = 1 << 17
-	// maxComparedBytes bounds what those nodes may read, if each reads a whole row or parameter.
+	// maxComparedBytes limits the bytes that a command's expressions may read, assuming that every node reads a
+	// whole row or parameter.
 	maxComparedBytes = 16 << 20
-	// maxValues bounds the columns of all targets together, which are decoded and encoded.
+	// maxValues limits the column values that are decoded and encoded, summed over all targets.
 	maxValues = 1 << 18
 )
 
-// Costs of what is written: of an object, and of its entry in a local index. One is about a microsecond.
+// Estimated costs of writing objects and their local index entries. One cost unit is about a microsecond.
 const (
 	objectCost = 4
-	// inPlaceCost takes the place of objectCost for a load that is written in place.
+	// inPlaceCost replaces objectCost for a bulk load that is written in place.
 	inPlaceCost = 1
 	entryCost   = 1
-	// entryBytes is how much of long entries costs as much as one more.
+	// indexBytesPerCost is the number of bytes in long index entries that cost as much as one additional index
+	// entry.
 	entryBytes = 128
-	// coldCost is what it costs more to replace an object of a large transaction: no cache has so many.
+	// cacheMissCost is the extra cost of overwriting an object in a large transaction, which has too many objects
+	// for the cache.
 	coldCost = 4
-	// costNodes are evaluated, costValues decoded and encoded, or costLocks given up for a unit of cost.
+	// One cost unit pays for evaluating nodesPerCost expression nodes, for decoding and encoding valuesPerCost
+	// values, or for releasing locksPerCost locks.
 	costNodes  = 16
 	costValues = 32
 	costLocks  = 2
-	// movedBytes of rows leave for a unit of cost: they are read, kept as outgoing, and remembered in the answer.
+	// movedBytesPerCost is the number of row bytes that can move out for one cost unit. The rows are read, written
+	// to outgoing markers, and saved with the command's result.
 	movedBytes = 128
-	// descriptorBytes is how much of a table's descriptor is decoded, made ready and stored for a unit of cost.
+	// descriptorBytesPerCost is the number of bytes of a table descriptor that can be decoded, prepared and stored
+	// for one cost unit.
 	descriptorBytes = 20
-	// dropCost is that of a table that is dropped, whatever is in it.
+	// dropCost is the cost of dropping a table, regardless of its size.
 	dropCost = 500
-	// maxCost bounds what one entry of the log writes at once.
+	// maxCost limits the cost of the writes in one log entry.
 	maxCost = 20 << 10
-	// EntryCost is that in processor time.
+	// EntryCost is the write budget of one log entry, expressed as CPU time.
 	EntryCost = maxCost * time.Microsecond
 )
 
-// costIn is what it costs to write an object of a table, or to remove it, whose row has so many bytes. It says
-// where a Conclude or a Depart ends, so it is part of the meaning of logs.
+// objectWriteCost returns the cost of writing or deleting one object of t, given its row size in bytes. It decides
+// where a command.Conclude or a Depart stops, so changing it would change the result of replaying existing logs.
 func costIn(t *schema.Table, row int) int {
 	if t == nil {
 		return objectCost
@@ -68,8 +76,8 @@ func costIn(t *schema.Table, row int) int {
 	return objectCost + entryCost*len(t.Indexes) + t.KeyBytes(row)/entryBytes
 }
 
-// extraCost is what costIn leaves out of the entries in local indexes: their expressions, the columns that are passed on the way
-// to theirs, and the object's key of so many bytes, which each of them has.
+// extraIndexCost returns the local index costs that objectWriteCost omits: evaluating index expressions, skipping
+// the columns that precede the indexed ones, and repeating the object's key (key bytes long) in every index entry.
 func extraCost(t *schema.Table, key int) int {
 	if t == nil || len(t.Indexes) == 0 {
 		return 0
@@ -77,11 +85,11 @@ func extraCost(t *schema.Table, key int) int {
 	return t.IndexNodes/costNodes + t.Indexed.End()/(2*costValues) + len(t.Indexes)*key/entryBytes
 }
 
-// weightOf is how many times it costs to write an object what costIn says.
+// costMultiplier returns the factor by which the real cost of writing an object exceeds objectWriteCost.
 func weightOf(t *schema.Table, id object.ID) int { return 1 + extraCost(t, len(id))/costIn(t, 0) }
 
-// Lighten returns a command that does less at once, for one that could take longer than an entry should; nil for any other.
-// Its sender sends what is left again, as ever.
+// LimitCost returns a copy of body that does less work per log entry, if body could exceed an entry's time budget.
+// Otherwise it returns nil. The sender resends the remaining work as usual.
 func (m *Machine) Lighten(body command.Body) command.Body {
 	switch b := body.(type) {
 	case *command.Conclude:
@@ -106,16 +114,18 @@ func (m *Machine) Lighten(body command.Body) command.Body {
 }
 
 const (
-	// readBytes is how much is read of rows for as much as a unit of cost.
+	// readBytesPerCost is the number of row bytes that can be read for one cost unit.
 	readBytes = 512
-	// fewRows are read in little time: of large ones only the heads.
+	// fewRows is the number of rows whose read cost is negligible. Only the summary of a large row is read.
 	fewRows = 16
 )
 
-// readCost is what it costs to read a row that is replaced; see head.
+// readCost returns the cost of reading a row that is about to be overwritten. It is capped because only the summary
+// of a large row is read; see indexes.RowSummary.
 func readCost(bytes int) int { return min(bytes, indexes.HeadedRow) / readBytes }
 
-// writeCost is what it costs to write n objects of a table, with so many bytes of rows (see larger) and of keys.
+// writeCost returns the cost of writing n objects of a table, given the total bytes of their rows (see
+// largerRowSize) and of their keys.
 func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys int) int {
 	t := v.Tables[id]
 	cost := costIn(t, bytes/max(n, 1)) + extraCost(t, keys/max(n, 1))
@@ -125,8 +135,9 @@ func (m *Machine) writeCost(v *schema.Schema, id object.TableID, n, bytes, keys 
 	return n * cost
 }
 
-// larger is the size of a row that is written, or of the one that it replaces. That is looked up only where many are replaced,
-// whose entries may be long: when the log's entry is executed they are in the cache.
+// largerRowSize returns the size of the new row or of the row that it overwrites, whichever is larger. It looks up
+// the old row only if many rows are overwritten and their index entries may be long. The lookup also warms the
+// cache for the apply goroutine.
 func (m *Machine) larger(t *schema.Table, replaced int, id object.ID, row []byte) int {
 	space := m.Reading.Load()
 	if t == nil || t.Keyed == 0 || replaced <= fewRows || space == nil {
@@ -136,7 +147,7 @@ func (m *Machine) larger(t *schema.Table, replaced int, id object.ID, row []byte
 	return max(len(row), len(r.Row))
 }
 
-// targetsCost is writeCost of a Write with Targets.
+// targetsCost returns the writeCost of a Write that lists its objects in Targets.
 func (m *Machine) targetsCost(v *schema.Schema, w *command.Write) int {
 	t, n, bytes, keys := v.Tables[w.Table], len(w.Targets), 0, 0
 	replaced := n
@@ -148,13 +159,13 @@ func (m *Machine) targetsCost(v *schema.Schema, w *command.Write) int {
 		keys += len(w.Targets[i].ID)
 	}
 	cost := m.writeCost(v, w.Table, n, bytes, keys)
-	if t != nil && w.Kind != command.Delete { // what is beyond the bounds is evaluated beside the log
+	if t != nil && w.Kind != command.Delete { // a Write above these limits is evaluated on the leader
 		cost += min(n*(t.Columns/costValues), maxValues/costValues) + min(n*(t.Nodes/costNodes), maxNodes/costNodes)
 	}
 	return cost
 }
 
-// partCost is writeCost of what a transaction writes.
+// partCost returns the number of objects that this partition's part of a transaction writes, and their writeCost.
 func (m *Machine) partCost(v *schema.Schema, part *command.Part) (written, cost int) {
 	table, n, bytes, keys := object.TableID(0), 0, 0, 0
 	write := func() { written, cost = written+n, cost+m.writeCost(v, table, n, bytes, keys) }
@@ -165,7 +176,7 @@ func (m *Machine) partCost(v *schema.Schema, part *command.Part) (written, cost 
 				table, n, bytes, keys = id, 0, 0, 0
 			}
 			replaced := len(part.Effects)
-			if e.Revision == 0 { // there was none
+			if e.Revision == 0 { // the object did not exist
 				replaced = 0
 			}
 			n, bytes, keys = n+1, bytes+m.larger(v.Tables[table], replaced, e.ID, e.Row), keys+len(e.ID)
@@ -178,8 +189,8 @@ func (m *Machine) partCost(v *schema.Schema, part *command.Part) (written, cost 
 	return written, cost
 }
 
-// updateCost is what it costs to read the rows that a Write updates. Who looked at them before, in heavy, has left their sizes in
-// the cache.
+// updateCost returns the cost of reading the rows that a Write updates. It relies on an earlier call of
+// touchesTooMuchData, which left the row sizes in the cache.
 func (m *Machine) updateCost(w *command.Write) int {
 	if w.Kind != command.Update && w.Conflict != command.ConflictUpdates {
 		return 0
@@ -191,18 +202,18 @@ func (m *Machine) updateCost(w *command.Write) int {
 	return bytes / readBytes
 }
 
-// room is what a command may still write.
+// writeBudget is the amount that a command may still write, in cost units and in bytes.
 type room struct{ cost, bytes int }
 
 func (r *room) left() bool { return r.cost > 0 && r.bytes > 0 }
 
-// take takes what an object needs, whose row takes the place of one of so many bytes.
+// charge deducts the cost of writing a row of the given size over a row of replaced bytes.
 func (r *room) take(t *schema.Table, bytes, replaced int) {
 	r.cost, r.bytes = r.cost-costIn(t, max(bytes, replaced)), r.bytes-bytes
 }
 
-// Costly reports whether commands of one entry write more than it has time for. Then they have to be staged, and
-// carried out in several. What names one object is never costly.
+// ExceedsEntryBudget reports whether the commands write more than one log entry has time for. If so, their writes
+// must be staged and then applied over several entries. A write of a single object never exceeds the budget.
 func (m *Machine) Costly(commands ...command.Body) bool {
 	v := m.Published.Load()
 	if v == nil {
@@ -224,7 +235,7 @@ func (m *Machine) Costly(commands ...command.Body) bool {
 	return written > 1 && cost > maxCost
 }
 
-// Cost is about what it costs to apply a command, in processor time.
+// Cost estimates the CPU time needed to apply a command.
 func (m *Machine) Cost(body command.Body) time.Duration {
 	v := m.Published.Load()
 	if v == nil {
@@ -243,7 +254,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 			break
 		}
 		written, writes := m.partCost(v, &b.Part)
-		cost = writes + objectCost*max(len(b.Part.Effects)-written, 0) // what was only read is compared
+		cost = writes + objectCost*max(len(b.Part.Effects)-written, 0) // objects that were only read must be validated
 		for _, w := range b.Part.Writes {
 			cost += m.updateCost(w)
 		}
@@ -286,12 +297,12 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	return time.Duration(cost) * time.Microsecond
 }
 
-// concluded is what a Conclude may carry out, and give up.
+// finalizeWork estimates the writes that a command.Conclude applies and the locks that it releases.
 type concluded struct {
 	objects int
-	cold    int // those of them that replace objects for a large transaction
-	bytes   int // about: it ends behind the row that is too much
-	weight  int // of the heaviest; see weightOf
+	cold    int // objects that a large transaction overwrites
+	bytes   int // approximate: the last row may exceed the limit
+	weight  int // the largest costMultiplier of the objects
 	locks   int
 }
 
@@ -326,7 +337,7 @@ func (l *transactions) stagedFor(b *command.Conclude) (s concluded) {
 	return s
 }
 
-// AtOnce is how many objects of a table one entry has time to write.
+// MaxObjectsPerEntry returns how many objects of table t one log entry has time to write.
 func (m *Machine) AtOnce(t object.TableID) int {
 	v := m.Published.Load()
 	if v == nil {
@@ -338,13 +349,13 @@ func (m *Machine) AtOnce(t object.TableID) int {
 	return max(maxCost/each, 1)
 }
 
-// Bounded reports whether it is known what a command costs when it is applied, and that this is
-// little: it names its objects, and evaluates only what expr.Bounded allows. Any other one is to be
-// evaluated before it is proposed, beside the log.
+// HasBoundedCost reports whether the cost of applying a command is known in advance and small. That is the case if
+// the command lists its objects and evaluates only expressions that expr.Bounded allows. The leader must evaluate
+// any other command before proposing it.
 func (m *Machine) Bounded(body command.Body) bool {
 	v := m.Published.Load()
 	if v == nil {
-		return true // it is refused
+		return true // the command will be rejected
 	}
 	switch b := body.(type) {
 	case *command.Write:
@@ -362,20 +373,22 @@ func (m *Machine) bounded(v *schema.Schema, w *command.Write) bool {
 	}
 	t := v.Tables[w.Table]
 	if t == nil || t.Desc.Version != w.Schema {
-		return true // it is refused
+		return true // the command will be rejected
 	}
 	if len(w.Program) > compute.MaxBoundedBytes {
 		return false
 	}
 	prog, err := m.Programs.Get(w.Program)
 	if err != nil {
-		return true // it fails
+		return true // the command will fail
 	}
 	return t.Bounded && prog.Bounded && len(w.Targets)*(t.Nodes+prog.Nodes) <= maxNodes && smallParameters(w.Context.Params)
 }
 
-// heavy reports whether the rows that a Write updates, or looks at before it deletes them, are more than an entry has time to read, decode and encode
-// again, as far as can be read now; or whether it may make much of little: of one value in many rows or columns, or by comparing it often.
+// touchesTooMuchData reports whether a Write processes more data than a log entry has time for, judging by the
+// current state. That is the case if the rows that it updates, or inspects before deleting, are too large to read,
+// decode and re-encode. It is also the case if the Write may amplify a small input, by copying one value into many
+// rows or columns or by comparing it many times.
 func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	space := m.Reading.Load()
 	if space == nil || w == nil || v.Tables[w.Table] == nil || len(w.Program) > compute.MaxBoundedBytes {
@@ -405,7 +418,7 @@ func (m *Machine) heavy(v *schema.Schema, w *command.Write) bool {
 	for i := range w.Context.Params {
 		longest = max(longest, int(datum.TupleBytes(w.Context.Params[i:i+1])))
 	}
-	rows, bytes, copied, compared := objects.Store{Reader: space, Cache: &m.Cache}, 0, 0, 0 // where apply finds them again
+	rows, bytes, copied, compared := objects.Store{Reader: space, Cache: &m.Cache}, 0, 0, 0 // also warms the cache for Apply
 	for i := range w.Targets {
 		row := len(w.Targets[i].Row)
 		if reads {

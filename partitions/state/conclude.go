@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// conclude ends transactions.
+// finalize runs the second phase of two-phase commit: it commits, aborts or forgets the listed transactions.
 func (x *entry) conclude(b *command.Conclude, by object.CommandID) (*command.Concluded, error) {
 	l := &x.m.transactions
 	answer := &command.Concluded{}
@@ -49,15 +49,15 @@ func (x *entry) conclude(b *command.Conclude, by object.CommandID) (*command.Con
 	return answer, nil
 }
 
-// concludeRoom is what one Conclude may still carry out, and how many objects it may give up.
+// finalizeBudget is the amount that one command.Conclude may still write, and the number of object locks that it
+// may still release.
 type concludeRoom struct {
 	room
 	locks int
 }
 
-// commit carries out what a transaction has staged, as far as there is room. It
-// reports whether that was all; the transaction is over then, but for the record that
-// tells who asks.
+// commit applies a transaction's staged effects as far as the budget allows, and reports whether it finished. After
+// that, only the transaction's record remains, to answer status requests.
 func (x *entry) commit(t *transaction, room *concludeRoom) (done bool, err error) {
 	if t.State == command.TransactionPrepared && room.left() {
 		x.become(t, command.TransactionCommitted)
@@ -79,7 +79,7 @@ func (x *entry) commit(t *transaction, room *concludeRoom) (done bool, err error
 	return done, nil
 }
 
-// carryOutKept is for effects that are in memory.
+// applyCachedEffects applies the staged effects of a transaction that keeps them in memory.
 func (x *entry) carryOutKept(t *transaction, room *room) error {
 	n := 0
 	for n < len(t.effects) && room.left() {
@@ -97,7 +97,7 @@ func (x *entry) carryOutKept(t *transaction, room *room) error {
 	return nil
 }
 
-// carryOutStored is for effects that are in the store only.
+// applyStoredEffects applies the staged effects of a large transaction, which exist only in the store.
 func (x *entry) carryOutStored(t *transaction, room *room) (err error) {
 	prefix := stored.AppendStagedPrefix(nil, t.ID)
 	lower := t.next
@@ -146,14 +146,14 @@ func (x *entry) carryOutStored(t *transaction, room *room) (err error) {
 	return nil
 }
 
-// took counts effects that were carried out.
+// countAppliedEffects subtracts n applied effects from t's count of staged effects.
 func (x *entry) took(t *transaction, n int) {
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
 	t.Staged -= n
 }
 
-// carryOut makes what was staged for an object the partition's state.
+// applyEffect applies one object's staged effect to the partition's state.
 func (x *entry) carryOut(id object.ID, e stored.Effect, room *room) error {
 	c, err := x.Object(id)
 	if err != nil {
@@ -181,10 +181,12 @@ func (x *entry) carryOut(id object.ID, e stored.Effect, room *room) error {
 	return nil
 }
 
-// maxCachedRows is how many of a transaction's new rows the cache is told of. A bulk load would fill it with rows that nobody has asked for.
+// maxCachedRows limits how many of a transaction's new rows are added to the object cache. Without it, a bulk load
+// would fill the cache with rows that no query has asked for.
 const maxCachedRows = 1024
 
-// carryOutNew is carryOut for an object that is known not to be there, and has no cell: it needs none.
+// applyCreateEffect is a faster applyEffect for an object that is known not to exist and is not in the write
+// buffer. It writes directly to the batch.
 func (x *entry) carryOutNew(id object.ID, e stored.Effect, room *room, bulk bool) error {
 	room.take(x.m.live.Tables[id.Table()], len(e.Record.Row), 0)
 	if err := x.found(id, e.Record.Version); err != nil {
@@ -201,8 +203,8 @@ func (x *entry) carryOutNew(id object.ID, e stored.Effect, room *room, bulk bool
 	return nil
 }
 
-// abort ends a transaction that is not committed. One that has locked much gives that up in several entries: it
-// reports whether that was all. Until then it is known as aborted.
+// abort aborts an uncommitted transaction and reports whether all its locks were released. A transaction with many
+// locks releases them over several log entries, and its record stays in the aborted state until then.
 func (x *entry) abort(t *transaction, locks *int) (done bool) {
 	if t.State != command.TransactionAborted {
 		x.m.counters.aborted.Add(1)
@@ -217,10 +219,10 @@ func (x *entry) abort(t *transaction, locks *int) (done bool) {
 	return true
 }
 
-// forgetTransaction drops a transaction that all participants have concluded. Its
-// coordinator may do so at once. Where another has ended it, the coordinator may still
-// ask (it may have been stopped all the while, and is to hear that it was committed):
-// then it is kept until there is no room, or the coordinator is gone.
+// forgetTransaction drops the record of a transaction that all participants have committed. If the request comes
+// from the coordinator, the record is dropped at once. If another node recovered the transaction, the coordinator
+// may merely have been paused, and must still learn that the transaction committed. The record is then kept until
+// maxForgotten is exceeded or the coordinator has restarted.
 func (x *entry) forgetTransaction(id object.TransactionID, by object.CommandID) {
 	l := &x.m.transactions
 	t := l.byID[id]
@@ -250,7 +252,7 @@ func (x *entry) forgetTransaction(id object.TransactionID, by object.CommandID) 
 	}
 }
 
-// byForgotten orders transactions by when they were said to be forgotten.
+// compareForgetTime orders transactions by the log index at which they were marked as forgotten.
 func byForgotten(a, b *transaction) int {
 	return cmp.Or(cmp.Compare(a.Since, b.Since), stored.CompareTransactions(a.ID, b.ID))
 }
@@ -265,9 +267,8 @@ func (x *entry) unlist(t *transaction) {
 	}
 }
 
-// resolve tells what became of a transaction, and sees to it that one that is not
-// prepared never will be. The answer is unknown only where there is no room to remember
-// that: it is to be asked again.
+// resolve returns the status of a transaction. If the transaction is not prepared, resolve ensures that it never
+// will be. The status is unknown only if there is no capacity to record the abort, and the caller must then retry.
 func (x *entry) resolve(b *command.Resolve) *command.Resolution {
 	t := x.m.transactions.byID[b.Transaction]
 	if t != nil && (t.State == command.TransactionPrepared || t.State == command.TransactionCommitted) {
@@ -278,7 +279,7 @@ func (x *entry) resolve(b *command.Resolve) *command.Resolution {
 	}
 	if t != nil {
 		locks := maxConcludeLocks
-		x.abort(t, &locks) // the rest is for Concludes
+		x.abort(t, &locks) // later finalize commands release the remaining locks
 	}
 	x.refuseWaiting(func(id object.TransactionID) bool { return id == b.Transaction })
 	return &command.Resolution{State: command.TransactionAborted}

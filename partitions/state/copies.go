@@ -11,11 +11,13 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// A group that is too large for one step is copied while it lives on at its source, which notes what is written of the rows that it
-// has copied, and copies that again. The destination keeps the rows in their places, hidden. When little is left, one step switches: the
-// rows are hidden at the source, and shown at the destination. What is hidden in the end is discarded (DESIGN.md, "Large groups").
+// A placement group that is too large to move in one step is copied while the source keeps serving it. The source
+// records writes to rows that it has already copied, and copies those rows again. The destination stores the rows
+// under their final keys but hides them. When little is left to copy, one step switches over: the rows become
+// hidden at the source and visible at the destination. Rows that remain hidden are discarded afterwards (see
+// DESIGN.md, "Large placement groups").
 
-// copyOfRow returns what is remembered of the copy of a row's group; nil where there is none.
+// copyOfRow returns the copy state of the row's placement group, or nil if the placement group is not being copied.
 func (m *Machine) copyOfRow(id object.ID) *stored.Copy {
 	if len(m.copies) == 0 {
 		return nil
@@ -26,20 +28,21 @@ func (m *Machine) copyOfRow(id object.ID) *stored.Copy {
 	return nil
 }
 
-// keepCopy stores what is remembered of a copy.
+// saveCopy records the state of a placement group copy in memory and in the store.
 func (x *entry) keepCopy(c *stored.Copy) {
 	x.m.copies[c.Group] = c
 	x.batch.Set(stored.AppendObjectKey(nil, stored.PrefixCopies, c.Group), stored.AppendCopy(nil, c))
 }
 
-// dropCopy forgets a copy. Rows that are left of it are the partition's from then on.
+// dropCopy deletes the state of a placement group copy. Any of its rows that are still stored become visible.
 func (x *entry) dropCopy(c *stored.Copy) {
 	delete(x.m.copies, c.Group)
 	x.batch.Delete(stored.AppendObjectKey(nil, stored.PrefixCopies, c.Group))
 	x.hiddenChanged()
 }
 
-// hiddenChanged derives anew what is hidden. Cells say what was, so they go.
+// rebuildHiddenSpans recomputes the hidden key spans. It first flushes the write buffer, whose contents reflect the
+// old visibility.
 func (x *entry) hiddenChanged() {
 	x.flush()
 	x.m.HiddenChanges()
@@ -50,7 +53,8 @@ func (x *entry) hiddenChanged() {
 	x.m.hidden = x.m.copies.Hidden(loaded)
 }
 
-// touchTables has those who compare what they have read know that all rows of a copy have gone, or come.
+// touchTables marks the copy's tables as changed, so that read validation notices that the placement group's rows
+// have left or arrived.
 func (x *entry) touchTables(c *stored.Copy) {
 	for _, t := range c.Tables {
 		x.touchTable(t)
@@ -62,19 +66,21 @@ func (x *entry) touchTable(t object.TableID) {
 	x.m.Changes.ChangedTable(x.index, t)
 }
 
-// rewrittenKey is that of the note that a row has to be copied again.
+// rewrittenKey returns the key that marks a row as needing to be copied again.
 func rewrittenKey(id object.ID) []byte {
 	return stored.AppendObjectKey(nil, stored.PrefixRewritten, id)
 }
 
-// noteRewritten notes that a row was written, if it has to be copied again for that.
+// noteRewritten marks a written row for copying again, if its placement group is being copied and the row was
+// already copied.
 func (x *entry) noteRewritten(id object.ID) {
 	if c := x.m.copyOfRow(id); c != nil && !c.Hidden && id < c.Upto {
 		x.batch.Set(rewrittenKey(id), nil)
 	}
 }
 
-// copyMore is a step of a group that is being copied. It switches where nothing is left, and the Depart allows it.
+// copyStep copies the next rows of a placement group. If no rows are left and the Depart allows it, the step also
+// switches the placement group over to the destination.
 func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *command.Departed) (d command.Departure, err error) {
 	var rows []*writes.Cell
 	if rows, c.Upto, err = x.groupRows(c.Group, c.Upto, room); err != nil {
@@ -99,11 +105,13 @@ func (x *entry) copyMore(b *command.Depart, c *stored.Copy, room *room, answer *
 	return command.Departure{Gone: true, Copy: command.Switched}, x.leave(b, c.Group, x.m.live.GroupSpans(c.Group))
 }
 
-// lateSteps is how many steps that catch up may make no progress before a copy lags. The oracle's pauses are short by then.
+// maxStalledSteps is the number of catch-up steps without progress after which a copy counts as lagging. By then
+// the oracle has already shortened its pauses between steps.
 const lateSteps = 64
 
-// noteProgress returns the state of a copy after a step, and tells of one that lags. Steps begin with the first row that was rewritten: they
-// make progress while they end at a later one than any before.
+// noteProgress returns the state of a copy after a catch-up step, and fires Events.Lagging if the copy lags. Every
+// step starts at the first rewritten row, so a step makes progress only if it ends at a later row than all previous
+// steps.
 func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []command.Arrival) command.CopyState {
 	switch last := len(copied) - 1; {
 	case state == command.CaughtUp:
@@ -119,13 +127,15 @@ func (x *entry) noteProgress(c *stored.Copy, state command.CopyState, copied []c
 	return state
 }
 
-// errNoRoom ends a scan.
-var errNoRoom = errors.New("no room")
+// errBudgetExhausted stops a scan when the write budget is used up.
+var errNoRoom = errors.New("write budget exhausted")
 
-// copyRewritten copies the rows of a group that were written since they were copied, as far as there is room.
+// copyRewritten copies the rows of a placement group that were written after they were copied, as far as the budget
+// allows.
 //
-// Their notes are deleted as a range where no step has come so far, and else one by one: ranges that lie in each other cost every reader of
-// the store the square of their number.
+// The rewritten marks are removed with a range deletion only in key ranges that no earlier step has reached, and
+// individually elsewhere. Nested range tombstones would cost every reader of the store time quadratic in their
+// number.
 func (x *entry) copyRewritten(c *stored.Copy, room *room, answer *command.Departed) (command.CopyState, error) {
 	for _, s := range x.m.live.GroupSpans(c.Group) {
 		before := len(answer.Members)
@@ -135,7 +145,7 @@ func (x *entry) copyRewritten(c *stored.Copy, room *room, answer *command.Depart
 			}
 			a, err := x.copyOf(object.ID(key[1:]))
 			room.take(x.m.live.Tables[a.ID.Table()], len(a.Row), 0)
-			room.cost -= 2 * coldCost // each is in a block of its own, here and at the destination
+			room.cost -= 2 * coldCost // each row is in a different block, here and at the destination
 			answer.Members = append(answer.Members, a)
 			return err
 		})
@@ -156,7 +166,8 @@ func (x *entry) copyRewritten(c *stored.Copy, room *room, answer *command.Depart
 	return command.CaughtUp, nil
 }
 
-// copyOf is a row as it is stored, hidden or not; without Row where there is none. Cells have to be flushed before.
+// readRowForCopy returns a row as it is stored, even if it is hidden. Row is nil if the row does not exist. The
+// write buffer must have been flushed.
 func (x *entry) copyOf(id object.ID) (command.Arrival, error) {
 	r, kept := x.m.Cache.Newest(id)
 	var err error
@@ -166,8 +177,9 @@ func (x *entry) copyOf(id object.ID) (command.Arrival, error) {
 	return command.Arrival{ID: id, Row: slices.Clone(r.Row), Revision: r.Revision}, err
 }
 
-// copyAgain is the row that a step has copied, for who repeats that. It is left out where it was written since: a later step has
-// it then. So are all when there has been a later step, since this one has arrived.
+// rereadCopiedRow reads a copied row again when a copy step is retried. It omits the row if it was written since,
+// because a later step will copy it. It omits every row if a later step has run, because that proves that this step
+// arrived.
 func (x *entry) copyAgain(move object.LocationVersion, id object.ID) (a command.Arrival, found bool, err error) {
 	if c := x.m.copyOfRow(id); c == nil || c.Move != move {
 		return a, false, nil
@@ -180,7 +192,8 @@ func (x *entry) copyAgain(move object.LocationVersion, id object.ID) (a command.
 	return a, true, err
 }
 
-// arriveCopy puts a row into a copy, or takes it out.
+// receiveCopiedRow writes a row into the hidden copy of a placement group, or deletes it if the source has deleted
+// it.
 func (x *entry) arriveCopy(move object.LocationVersion, c *stored.Copy, a *command.Arrival) error {
 	if at, found := slices.BinarySearch(c.Tables, a.ID.Table()); !found {
 		c.Tables = slices.Insert(slices.Clone(c.Tables), at, a.ID.Table())
@@ -201,7 +214,8 @@ func (x *entry) arriveCopy(move object.LocationVersion, c *stored.Copy, a *comma
 	return err
 }
 
-// arrivedCopies ends an Arrive: copies go on, or their groups live here from now on.
+// updateCopiesAfterArrival is the last step of an Arrive. For each placement group, it either records the progress
+// of the copy or, on switchover, makes the rows visible.
 func (x *entry) arrivedCopies(b *command.Arrive) {
 	for i := range b.Objects {
 		switch c := x.m.copies[b.Objects[i].ID]; {
@@ -209,7 +223,7 @@ func (x *entry) arrivedCopies(b *command.Arrive) {
 		case b.Objects[i].Row != nil:
 			c.Move = b.Move
 			x.keepCopy(c)
-			x.flush() // cells of hidden rows are not for other commands
+			x.flush() // other commands must not see buffered hidden rows
 		default:
 			x.dropCopy(c)
 			x.touchTables(c)
@@ -217,7 +231,7 @@ func (x *entry) arrivedCopies(b *command.Arrive) {
 	}
 }
 
-// discard ends copies, as far as there is room.
+// discard ends placement group copies and deletes their hidden rows, as far as the budget allows.
 func (x *entry) discard(b *command.Discard) (*command.Result, error) {
 	x.flush()
 	defer x.flush()
@@ -244,7 +258,8 @@ func (x *entry) discard(b *command.Discard) (*command.Result, error) {
 	return &command.Result{}, nil
 }
 
-// removeHidden removes the hidden rows of a copy, from the last one on. It fails with errNoRoom where some are left.
+// removeHidden deletes the hidden rows of a copy in descending order. It returns errBudgetExhausted if some rows
+// remain.
 func (x *entry) removeHidden(c *stored.Copy, room *room) error {
 	for _, t := range slices.Backward(c.Tables) {
 		s := command.GroupSpan(t, c.Group)
@@ -266,8 +281,9 @@ func (x *entry) removeHidden(c *stored.Copy, room *room) error {
 	return nil
 }
 
-// dropCopies forgets what copies have of a table that was dropped, those of groups that no table has any more, and hidden ones
-// that have no table left: their source may have forgotten them, so that no Discard comes.
+// dropCopies cleans up copy state after table t was dropped. It deletes the table's rewritten marks, the copies of
+// placement groups that no table uses any more, and hidden copies that have no table left. The source may have
+// forgotten such a hidden copy, so no Discard would come for it.
 func (x *entry) dropCopies(t object.TableID) {
 	if len(x.m.copies) > 0 {
 		x.batch.DeleteRange(stored.TableRange(stored.PrefixRewritten, t))

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Describe says what a command is and which tables it is about, for logs. It is called by who
-// applies.
+// Describe returns the kind of an encoded command and the tables that it affects, for log messages. It must be
+// called on the apply goroutine.
 func (m *Machine) Describe(b []byte) string {
 	c, err := command.DecodeCommand(b)
 	if err != nil {

@@ -1,16 +1,19 @@
-// Package state is a partition's state machine: objects, the ids that have left
-// it or wait for their object, tables, slots, and the results of recent commands.
+// Package state implements the replicated state machine of one partition. The state consists of the objects,
+// markers for ids that have moved away or have no object, table descriptors, hash slots, open transactions, and the
+// results of recent commands.
 //
-// Apply is a pure function of what is stored and of the log entry. Readers, who run beside it, see what was committed; see
-// package reads.
+// Apply is a pure function of the stored state and the log entry. It runs on a single goroutine, the apply
+// goroutine. Readers run concurrently with it and see only committed batches; see package reads.
 //
-// What Apply gives for a command that meets a lock is a *Pending: it is done, on every
-// replica, when the command was executed in some later entry. Who waits for one also
-// watches whether the replica still leads, and sends the command again, with its id, to
-// who does. The owner of a machine that applies nothing any more calls Close, which ends
-// them.
+// If a command conflicts with a lock, Apply queues it and returns a *PendingCommand. The PendingCommand completes,
+// on every replica, when a later log entry executes the command. A caller that waits for it must also watch for a
+// loss of leadership, and then resend the command with the same id to the new leader. Call Close when the machine
+// will apply no more entries; this completes all pending commands.
 //
-// An answer that is refused as Awaited is asked for again after Events.Arrived. For
-// several reads of one moment there is Machine.Pin, called while replication shows
-// nothing newer: its Begin and Evaluate give queries that wait for nothing.
+// A request that is rejected with command.Awaited should be retried after Events.Arrived fires.
+//
+// To run several reads against the same state, call Machine.Pin while replication holds back newer entries. Queries
+// started with Begin or Evaluate on the pinned state never wait.
+//
+// DESIGN.md explains the terms and the invariants.
 package state

@@ -13,10 +13,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// entry is one log entry under execution. What its commands write is kept in
-// cells and reaches the batch once, at the end or before something iterates over
-// the batch: a thousand updates of one object in an entry are one read and one
-// write of the store.
+// applyContext holds the state of the log entry that is being applied. Commands write to a write buffer of objects
+// and markers. The buffer is flushed to the batch at the end of the entry, or before anything iterates over the
+// batch. A thousand updates of one object in an entry therefore cost one read and one write of the store.
 type entry struct {
 	m     *Machine
 	batch *storage.Batch
@@ -25,28 +24,28 @@ type entry struct {
 
 	objects map[object.ID]*writes.Cell
 	markers map[object.ID]*markerCell
-	rows    []byte // that were computed; see clone
-	// order holds the cells to be written, in the order of their first write.
+	rows    []byte // arena for computed rows; see Clone
+	// written holds the dirty objects, in the order of their first write.
 	written     []*writes.Cell
 	marked      []*markerCell
-	changed     []object.ID // for noteChanges
+	changed     []object.ID // reusable buffer for noteChanges
 	undoObjects []objectUndo
 	undoMarkers []markerUndo
-	sizeDelta   map[object.TableID]stored.Size // of the command under execution
+	sizeDelta   map[object.TableID]stored.Size // size changes made by the current command
 	sizeTables  []object.TableID               // the keys of sizeDelta
-	command     uint64                         // counts the commands of the entry
+	command     uint64                         // number of the current command within the entry
 	key         []byte
 	value       []byte
 
-	granted bool            // the command comes from the queue, and meets no lock
-	blocked bool            // the command has met a lock, and is to wait
-	tickets uint32          // counts the commands of the entry that wait
-	print   locks.Footprint // of the command under execution
-	fresh   locks.Footprint // what it has locked
+	granted bool            // the command comes from the lock queue and may run now
+	blocked bool            // the command conflicts with a lock and must wait
+	tickets uint32          // commands of this entry that were queued
+	print   locks.Footprint // locks that the current command needs
+	fresh   locks.Footprint // locks that the current command newly acquired
 	staging staging
-	writing writes.Writing // that is under execution
+	writing writes.Writing // executes the current Write
 	entries indexes.Writer
-	// keepsEntries says that the command under execution changes nothing that local indexes read.
+	// indexesUnaffected is true if the current command changes no column that a local index reads.
 	keepsEntries bool
 }
 
@@ -81,7 +80,7 @@ func (x *entry) reset(m *Machine, batch *storage.Batch, e replication.Entry) {
 	x.granted, x.blocked, x.tickets = false, false, 0
 }
 
-// Object is of writes.Store.
+// Object implements writes.Store.
 func (x *entry) Object(id object.ID) (*writes.Cell, error) {
 	if x.m.hidden.Has(id) {
 		x.knownAbsent(id)
@@ -89,7 +88,8 @@ func (x *entry) Object(id object.ID) (*writes.Cell, error) {
 	return x.stored(id)
 }
 
-// stored is Object, also of one that is hidden. Who asks for such a one flushes the cells before, and afterwards.
+// objectIncludingHidden is like Object, but also finds hidden objects. A caller that asks for a hidden object must
+// flush the write buffer before and afterwards.
 func (x *entry) stored(id object.ID) (*writes.Cell, error) {
 	if c := x.objects[id]; c != nil {
 		return c, nil
@@ -109,7 +109,7 @@ func (x *entry) stored(id object.ID) (*writes.Cell, error) {
 		if !c.Kept {
 			c.Record, c.Present = head.Record, true
 		}
-	case !c.Kept || c.Record.More > 0: // one that is there is in the cache, as a rule
+	case !c.Kept || c.Record.More > 0: // an existing object is usually in the cache
 		if c.Record, c.Present, err = x.read(id); err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (x *entry) stored(id object.ID) (*writes.Cell, error) {
 	return c, nil
 }
 
-// read reads an object as a whole.
+// read reads an object with its complete row from the batch.
 func (x *entry) read(id object.ID) (r objects.Record, found bool, err error) {
 	x.key = objects.AppendKey(x.key[:0], id)
 	b, found, err := x.batch.Probe(nil, x.key)
@@ -131,7 +131,7 @@ func (x *entry) read(id object.ID) (r objects.Record, found bool, err error) {
 	return r, found, err
 }
 
-// Load is of writes.Store.
+// Load implements writes.Store.
 func (x *entry) Load(c *writes.Cell) error {
 	if c.Record.More == 0 {
 		return nil
@@ -144,36 +144,37 @@ func (x *entry) Load(c *writes.Cell) error {
 	return err
 }
 
-// knownAbsent says of an id that is known to have no object that it need not be looked for.
+// assumeAbsent records in the write buffer that id has no object, which saves a lookup in the store.
 func (x *entry) knownAbsent(id object.ID) {
 	if x.objects[id] == nil {
 		x.objects[id] = &writes.Cell{ID: id}
 	}
 }
 
-// revision is that of what commands of the entry write.
+// revision returns the revision for objects that this log entry writes.
 func (x *entry) revision() object.Revision {
 	return object.NewRevision(x.m.partition, x.index, false)
 }
 
-// Clone is of writes.Store: the copy lasts until the end of the entry. That of a large row
-// is never written over, so that the batch need not copy it once more.
+// Clone implements writes.Store. The copy is valid until the end of the log entry. A large row gets its own
+// allocation, which is never overwritten, so that the batch does not have to copy it again.
 func (x *entry) Clone(row []byte) []byte {
 	if len(row) >= storage.LargeValue {
 		return slices.Clone(row)
 	}
 	if len(row) > cap(x.rows)-len(x.rows) {
-		x.rows = make([]byte, 0, max(len(row), 2*cap(x.rows), 4<<10)) // those before stay where they are
+		x.rows = make([]byte, 0, max(len(row), 2*cap(x.rows), 4<<10)) // earlier rows keep the old array
 	}
 	start := len(x.rows)
 	x.rows = append(x.rows, row...)
 	return x.rows[start:len(x.rows):len(x.rows)]
 }
 
-// Reserve is of writes.Store. What one entry may keep is bounded.
+// Reserve implements writes.Store. It does nothing, because the memory that one log entry can use is already
+// bounded.
 func (x *entry) Reserve(int) error { return nil }
 
-// Put writes an object. The row is kept until the end of the entry.
+// Put writes an object. The row is retained until the end of the log entry.
 func (x *entry) Put(c *writes.Cell, r objects.Record) {
 	d := stored.Size{Bytes: r.Size(c.ID)}
 	if c.Present {
@@ -208,7 +209,7 @@ func (x *entry) set(c *writes.Cell, present bool, r objects.Record, d stored.Siz
 	x.resize(c.ID.Table(), d)
 }
 
-// unmarked reports whether nothing is remembered of any id of the table.
+// tableHasNoMarkers reports whether id's table has no markers at all.
 func (x *entry) unmarked(id object.ID) bool { return x.m.sizes.of[id.Table()].Markers == 0 }
 
 func (x *entry) markerCell(id object.ID) (*markerCell, error) {
@@ -231,7 +232,8 @@ func (x *entry) markerCell(id object.ID) (*markerCell, error) {
 	return c, nil
 }
 
-// findMarker looks a marker up. Those of groups are in the cache, since each new row of theirs asks for one.
+// findMarker looks up an encoded marker. Markers of placement groups are cached, because every insert into a
+// placement group reads its marker.
 func (x *entry) findMarker(id object.ID) (b []byte, found bool, err error) {
 	ofGroup := x.m.live.Members[id.Table()] != nil
 	if ofGroup {
@@ -246,7 +248,7 @@ func (x *entry) findMarker(id object.ID) (b []byte, found bool, err error) {
 	return b, found, err
 }
 
-// Marker is of schema.Source.
+// Marker implements schema.MarkerSource.
 func (x *entry) Marker(id object.ID) (stored.Marker, bool, error) {
 	if x.unmarked(id) {
 		return stored.Marker{}, false, nil
@@ -258,17 +260,17 @@ func (x *entry) Marker(id object.ID) (stored.Marker, bool, error) {
 	return c.marker, c.present, nil
 }
 
-// Arrived is of schema.Source.
+// Arrived implements schema.MarkerSource.
 func (x *entry) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, move, id)
 	_, found, err := x.batch.Get(nil, x.key)
 	return found, err
 }
 
-// Mark remembers something of an id.
+// Mark sets the marker of an id.
 func (x *entry) Mark(id object.ID, m stored.Marker) error { return x.setMarker(id, true, m) }
 
-// Unmark forgets what is remembered of an id.
+// Unmark deletes the marker of an id.
 func (x *entry) Unmark(id object.ID) error { return x.setMarker(id, false, stored.Marker{}) }
 
 func (x *entry) setMarker(id object.ID, present bool, m stored.Marker) error {
@@ -304,7 +306,7 @@ func (x *entry) resize(t object.TableID, d stored.Size) {
 	x.m.sizes.add(t, d)
 }
 
-// begin starts a command: from here on undo takes back what it does.
+// begin starts a new command. A later undo rolls back to this point.
 func (x *entry) begin() {
 	x.command++
 	x.undoObjects, x.undoMarkers = x.undoObjects[:0], x.undoMarkers[:0]
@@ -312,8 +314,8 @@ func (x *entry) begin() {
 	x.sizeTables = x.sizeTables[:0]
 }
 
-// drop takes back what the command wrote, where all cells are of this command: it
-// began with a flush.
+// discardBuffer rolls back the current command by discarding the whole write buffer. The command must have started
+// with a flush, so that the buffer holds only its writes.
 func (x *entry) drop() {
 	x.written, x.marked = x.written[:0], x.marked[:0]
 	x.emptyCells()
@@ -321,7 +323,7 @@ func (x *entry) drop() {
 	x.begin()
 }
 
-// undo takes back what the command wrote into cells.
+// undo rolls back the current command's changes to the write buffer.
 func (x *entry) undo() {
 	for i := len(x.undoObjects) - 1; i >= 0; i-- {
 		u := x.undoObjects[i]
@@ -341,14 +343,14 @@ func (x *entry) undoSizes() {
 	}
 }
 
-// flush brings the cells to the batch, and forgets them.
+// flush writes the buffered objects and markers to the batch and empties the write buffer.
 func (x *entry) flush() {
 	if len(x.written)+len(x.marked) > 0 {
 		x.noteChanges()
 	}
 	for _, c := range x.written {
 		if c.Record.More > 0 {
-			continue // what was written is undone
+			continue // the write to this object was rolled back
 		}
 		x.m.Cache.Write(c.ID, c.Record, c.Present, c.Kept)
 		x.writeObject(c)
@@ -368,7 +370,7 @@ func (x *entry) flush() {
 	x.emptyCells()
 }
 
-// noteChanges has the log of changes know what is about to be written.
+// noteChanges records in the change log the objects that are about to be flushed.
 func (x *entry) noteChanges() {
 	ids := x.changed[:0]
 	for _, c := range x.written {
@@ -376,8 +378,8 @@ func (x *entry) noteChanges() {
 	}
 	for _, c := range x.marked {
 		switch {
-		case c.present && c.marker.Kind == stored.Vacant: // its object was deleted, or it is the group of a new one
-		case x.m.live.Members[c.id.Table()] != nil: // a group: its rows have other ids
+		case c.present && c.marker.Kind == stored.Vacant: // the object was deleted, or a row was added to this placement group
+		case x.m.live.Members[c.id.Table()] != nil: // a placement group, whose rows have other ids
 			ids = append(ids, object.NewID(c.id.Table(), nil))
 		default:
 			ids = append(ids, c.id)
@@ -387,7 +389,8 @@ func (x *entry) noteChanges() {
 	x.changed = ids
 }
 
-// writeObject brings an object to the batch, with all that is derived from it.
+// writeObject writes an object to the batch and updates everything derived from it: index entries, the row summary,
+// the cached tail and the rewritten mark.
 func (x *entry) writeObject(c *writes.Cell) {
 	x.key = objects.AppendKey(x.key[:0], c.ID)
 	if c.Present {
@@ -417,10 +420,11 @@ func (x *entry) writeObject(c *writes.Cell) {
 	}
 }
 
-// emptyCells forgets all cells.
+// clearBuffer empties the write buffer without writing it.
 func (x *entry) emptyCells() { x.objects, x.markers = emptied(x.objects), emptied(x.markers) }
 
-// emptied returns an empty map. One that has held many would be slow to clear from then on.
+// clearedMap returns an empty map. It reuses m only if m is small, because a map that once was large stays slow to
+// clear.
 func emptied[V any](m map[object.ID]V) map[object.ID]V {
 	if len(m) > 128 {
 		return make(map[object.ID]V)
@@ -429,10 +433,11 @@ func emptied[V any](m map[object.ID]V) map[object.ID]V {
 	return m
 }
 
-// keptRows bounds the memory for rows that is used for entry after entry.
+// maxRetainedRowBytes limits the size of the row arena that is reused from one log entry to the next.
 const keptRows = 1 << 20
 
-// finish writes what is left of the entry: cells, sizes and windows.
+// finish completes the log entry by writing the buffered objects, the table sizes and the command outcomes to the
+// batch.
 func (x *entry) finish() {
 	x.flush()
 	for _, t := range x.m.sizes.changed {

@@ -10,19 +10,19 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Rows of a group (catalog.Group) stand where their group stands: what is remembered of the
-// group's id decides, and nothing of their own. A partition that has a group remembers its id as
-// vacant, as one that it owns and that has no object. At the home of a group with static placement
-// it remembers nothing, as of objects there.
+// The rows of a placement group (catalog.Group) have no ownership markers of their own. The marker of the placement
+// group's id decides for all of them. The owning partition marks that id as vacant, which means that it owns the id
+// but stores no object under it. With static placement, the home partition needs no marker, just as for single
+// objects.
 
-// maxGroupObjects (Limits.GroupObjects) and maxGroupBytes bound the rows of groups that leave in one step. They are part of the
-// meaning of logs.
+// maxPlacementGroupObjects (see Limits.PlacementGroupObjects) and maxPlacementGroupBytes limit the placement group
+// rows that leave in one move step. Changing them would change the result of replaying existing logs.
 const (
 	maxGroupObjects = 1024
 	maxGroupBytes   = 1 << 20
 )
 
-// groupRoom is what one step takes of groups; rows is as in command.Depart.
+// moveStepBudget returns the budget for placement group rows in one move step. rows has the meaning of Depart.Rows.
 func (x *entry) groupRoom(rows uint32) room {
 	bytes := maxGroupBytes
 	if rows > 0 {
@@ -31,7 +31,7 @@ func (x *entry) groupRoom(rows uint32) room {
 	return room{x.m.limits.stepRows(rows) * objectCost, bytes}
 }
 
-// stepRows is how many rows of groups one step may take.
+// stepRows returns how many placement group rows one move step may take.
 func (l *Limits) stepRows(rows uint32) int {
 	if rows > 0 {
 		return min(l.GroupObjects, int(min(rows, maxGroupObjects)))
@@ -39,8 +39,8 @@ func (l *Limits) stepRows(rows uint32) int {
 	return l.GroupObjects
 }
 
-// found notes that the group of a new object is here, with the location version that the object
-// has got.
+// claimPlacementGroup records that this partition owns the placement group of a newly created object, at the
+// object's location version.
 func (x *entry) found(id object.ID, version object.LocationVersion) error {
 	t := x.m.live.Tables[id.Table()]
 	if version == 0 || t == nil || !t.Desc.Grouped() {
@@ -54,7 +54,7 @@ func (x *entry) found(id object.ID, version object.LocationVersion) error {
 	return x.Mark(group, stored.Marker{Kind: stored.Vacant, Version: version})
 }
 
-// foundAll is found for what a Create has made.
+// claimPlacementGroups calls claimPlacementGroup for every object that a Write has created.
 func (x *entry) foundAll(o *writes.Writing) error {
 	for i, c := range o.Targets {
 		if c.Present && c.Command == x.command {
@@ -66,7 +66,8 @@ func (x *entry) foundAll(o *writes.Writing) error {
 	return nil
 }
 
-// departGroup takes a group out, or gives up one that has no rows. One that is too large for a step is copied.
+// departPlacementGroup moves a placement group out of the partition, or releases an empty one. A placement group
+// that is too large for one step is copied instead.
 func (x *entry) departGroup(b *command.Depart, id object.ID, left *room, answer *command.Departed) (command.Departure, error) {
 	stays, deferred := command.Departure{}, command.Departure{Deferred: true}
 	c := x.m.copies[id]
@@ -88,7 +89,7 @@ func (x *entry) departGroup(b *command.Depart, id object.ID, left *room, answer 
 	switch {
 	case err != nil, len(rows) == 0:
 		return stays, err
-	case upto != stored.LastID && !first: // it may fit into the next step
+	case upto != stored.LastID && !first: // the placement group may fit into the next step
 		return deferred, nil
 	}
 	answer.Members = appendMembers(answer.Members, rows)
@@ -96,7 +97,7 @@ func (x *entry) departGroup(b *command.Depart, id object.ID, left *room, answer 
 		x.keepCopy(&stored.Copy{Group: id, Move: b.Move, Upto: upto})
 		return command.Departure{Copy: command.Copying}, nil
 	}
-	var spans []command.Span // from the first row of each table to its last
+	var spans []command.Span // for each table, from its first row to its last
 	for _, row := range rows {
 		_, row.Kept = x.m.Cache.Newest(row.ID)
 		x.objects[row.ID] = row
@@ -109,7 +110,7 @@ func (x *entry) departGroup(b *command.Depart, id object.ID, left *room, answer 
 	return command.Departure{Gone: true}, x.leave(b, id, spans)
 }
 
-// releaseGroup gives up a group, if it has no rows.
+// releasePlacementGroup gives up ownership of a placement group if it has no rows.
 func (x *entry) releaseGroup(b *command.Depart, id object.ID) (command.Departure, error) {
 	x.flush()
 	if _, upto, err := x.groupRows(id, "", &room{}); err != nil || upto != stored.LastID {
@@ -121,8 +122,8 @@ func (x *entry) releaseGroup(b *command.Depart, id object.ID) (command.Departure
 	return command.Departure{Gone: true}, x.expire(id, stored.Marker{Kind: stored.Released, Version: b.Move})
 }
 
-// groupRows reads the rows of a group from an id on, as far as there is room. upto is the id of the next one, or stored.LastID.
-// Cells have to be flushed before.
+// readPlacementGroupRows reads the rows of a placement group starting at from, as far as the budget allows. upto is
+// the id of the first row not read, or stored.LastID if all were read. The write buffer must have been flushed.
 func (x *entry) groupRows(group, from object.ID, room *room) (rows []*writes.Cell, upto object.ID, err error) {
 	upto = stored.LastID
 	for _, s := range x.m.live.GroupSpans(group) {
@@ -153,7 +154,8 @@ func appendMembers(members []command.Arrival, rows []*writes.Cell) []command.Arr
 	return members
 }
 
-// leave notes that a group has left. A marker at the start of each span tells of its rows to who compares ranges.
+// markPlacementGroupDeparted records that a placement group has left. It also puts a marker at the start of each
+// span, so that range validation notices that the rows have left.
 func (x *entry) leave(b *command.Depart, group object.ID, spans []command.Span) error {
 	m := stored.Marker{Kind: stored.Departed, Version: b.Move, To: b.To, Left: x.index}
 	for _, s := range spans {
@@ -170,7 +172,8 @@ func (x *entry) leave(b *command.Depart, group object.ID, spans []command.Span) 
 	return x.expire(group, m)
 }
 
-// keepOutgoing keeps rows of groups that have left until they are settled; of those that were copied, the ids.
+// writeOutgoingMarkers stores the rows of departed placement groups until the move is cleaned up. For rows that
+// were only copied, it stores just the ids.
 func (x *entry) keepOutgoing(move object.LocationVersion, members []command.Arrival) {
 	for i := range members {
 		a := &members[i]
@@ -184,7 +187,7 @@ func (x *entry) keepOutgoing(move object.LocationVersion, members []command.Arri
 	}
 }
 
-// departedMembers reads the rows of the groups that a Depart has taken out, or copied.
+// departedMembers reads the placement group rows that an earlier execution of the Depart removed or copied.
 func (x *entry) departedMembers(b *command.Depart) (members []command.Arrival, err error) {
 	if len(b.Spans) == 0 {
 		return nil, nil
@@ -205,10 +208,11 @@ func (x *entry) departedMembers(b *command.Depart) (members []command.Arrival, e
 	return members, err
 }
 
-// arriveGroup notes that a group lives here from now on, or at its home again; or that it is being copied here.
+// receivePlacementGroup records that this partition now owns a placement group (which may have returned to its
+// home), or that the placement group is being copied here.
 func (x *entry) arriveGroup(move object.LocationVersion, a *command.Arrival) error {
 	if x.m.copies[a.ID] != nil {
-		x.flush() // cells say that hidden rows are not there
+		x.flush() // the write buffer has hidden rows as absent
 	} else if a.Row != nil {
 		x.keepCopy(&stored.Copy{Group: a.ID, Move: move, Hidden: true})
 	}
@@ -221,7 +225,8 @@ func (x *entry) arriveGroup(move object.LocationVersion, a *command.Arrival) err
 	return x.Mark(a.ID, stored.Marker{Kind: stored.Vacant, Version: move})
 }
 
-// arriveMember puts a row of a group in. But in a copy it cannot be here: its group was elsewhere.
+// receivePlacementGroupRow stores an arriving row of a placement group. Unless it belongs to a hidden copy, the row
+// cannot exist here yet, because its placement group was elsewhere.
 func (x *entry) arriveMember(move object.LocationVersion, a *command.Arrival) error {
 	if c := x.m.copyOfRow(a.ID); c != nil && c.Hidden {
 		return x.arriveCopy(move, c, a)

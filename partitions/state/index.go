@@ -16,7 +16,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// entriesOf returns the entries that an object has as it is; see indexes.Writer. They are valid until the next call.
+// indexEntriesOf returns the encoded index entries for the object's current row; see indexes.Writer. The result is
+// valid until the next call.
 func (x *entry) entriesOf(c *writes.Cell) []byte {
 	t := x.m.live.Tables[c.ID.Table()]
 	if t == nil || len(t.Indexes) == 0 || !c.Present {
@@ -25,7 +26,8 @@ func (x *entry) entriesOf(c *writes.Cell) []byte {
 	return x.entries.Of(t, c.Record.Row)
 }
 
-// writeEntries brings the entries of an object that was written to the batch, and returns them as entriesOf does.
+// writeIndexEntries updates the index entries of a written object in the batch. It returns the new entries, as
+// indexEntriesOf does.
 func (x *entry) writeEntries(c *writes.Cell) []byte {
 	old, all := c.Entries, x.entriesOf(c)
 	if !bytes.Equal(old, all) {
@@ -34,13 +36,13 @@ func (x *entry) writeEntries(c *writes.Cell) []byte {
 	return all
 }
 
-// writeHead writes the head of an object's row, whose entries are in all indexes that the table maintains.
+// writeRowSummary writes the summary of a large row. entries must cover all indexes that the table maintains.
 func (x *entry) writeHead(t *schema.Table, id object.ID, r objects.Record, entries []byte) {
 	x.batch.Set(stored.AppendObjectKey(nil, stored.PrefixHeads, id), indexes.EncodeHead(t, r, entries))
 	x.m.headed[id.Table()] = true
 }
 
-// head looks for the head of an object's row.
+// readRowSummary looks up the summary of an object's row. Only large rows have one.
 func (x *entry) head(id object.ID) (h indexes.Head, found bool, err error) {
 	if !x.m.headed[id.Table()] {
 		return h, false, nil
@@ -53,8 +55,9 @@ func (x *entry) head(id object.ID) (h indexes.Head, found bool, err error) {
 	return h, found && err == nil, err
 }
 
-// Unbuilt returns commands that go on with building the partition's local indexes; nil where all are built. The local entries of
-// a unique one wait for its global ones, which a client waits for, and which a duplicate may end.
+// PendingIndexBuilds returns the commands that continue building the partition's local indexes, or nil if all are
+// built. The local part of a unique index is postponed until its global part is built, because a client is waiting
+// for the global part and a duplicate key may abort the build.
 func (m *Machine) Unbuilt() (list []command.BuildIndex) {
 	v := m.Published.Load()
 	if v == nil || v.Unbuilt == 0 {
@@ -71,13 +74,13 @@ func (m *Machine) Unbuilt() (list []command.BuildIndex) {
 	return list
 }
 
-// Bounds of one BuildIndex. They are part of the meaning of logs.
+// Limits on the work of one BuildIndex command. Changing them would change the result of replaying existing logs.
 const (
 	maxBuildObjects = 1024
 	maxBuildBytes   = 512 << 10
 )
 
-// buildIndex gives objects that were there before an index their entries.
+// buildIndex backfills a local index with entries for objects that existed before the index.
 func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 	t := x.m.live.Tables[b.Table]
 	if t == nil {
@@ -123,7 +126,7 @@ func (x *entry) buildIndex(b *command.BuildIndex) (*command.Result, error) {
 	return result, nil
 }
 
-// buildFrom is one step. It returns the id of the next object, or the end of the span.
+// buildFrom runs one backfill step. It returns the id of the next object to index, or the end of the span.
 func (x *entry) buildFrom(t *schema.Table, id object.OID, s command.Span) (rest object.ID, objects int64, err error) {
 	at := slices.IndexFunc(t.Indexes, func(n *index.Index) bool { return n.OID == id })
 	one := *t

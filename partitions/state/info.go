@@ -10,42 +10,42 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// TransactionInfo tells of a transaction that holds locks here, waits for some, or is
-// committed and not forgotten.
+// TransactionInfo describes a transaction that holds locks here, waits for locks, or is committed but not yet
+// forgotten.
 type TransactionInfo struct {
 	ID    object.TransactionID
-	State command.TransactionState // unknown where it only waits
-	// Owner is the session's transaction, whose row locks do not stand in its way.
+	State command.TransactionState // TransactionUnknown if it is only waiting
+	// Owner is the session's transaction. Its row locks do not block this transaction.
 	Owner        object.TransactionID
 	Participants []object.PartitionID
-	Objects      int // locked, not counting those in ranges
-	Ranges       int // locked
-	Staged       int // effects that are not carried out yet
-	// Since is the log entry that brought it to its state, or into the queue.
+	Objects      int // locked objects, excluding those in locked ranges
+	Ranges       int // locked ranges
+	Staged       int // staged effects that are not applied yet
+	// Since is the index of the log entry at which the transaction reached its state or was queued.
 	Since uint64
-	// Waiting says that a command of it is in the queue. WaitsFor are the transactions
-	// that hold what it waits for, or wait before it, as far as there is room; those that
-	// are zero are single commands.
+	// Waiting is true if one of the transaction's commands is in the lock queue. WaitsFor then lists, up to a
+	// limit, the transactions that hold the locks or are ahead in the queue. A zero id stands for a command outside
+	// any transaction.
 	Waiting  bool
 	WaitsFor []object.TransactionID
 }
 
-// Counters count since the start.
+// Counters holds event counts since the machine was created.
 type Counters struct {
-	Prepared  uint64 // Prepares that were a yes, one for each transaction
-	Direct    uint64 // those that were executed at once, with one participant
-	Committed uint64 // concluded so
-	Aborted   uint64 // concluded so, or resolved so
-	Conflicts uint64 // Prepares that found something changed
-	Locked    uint64 // Prepares that were refused because of a lock
-	Queued    uint64 // commands that had to wait
+	Prepared  uint64 // transactions that voted yes and were prepared
+	Direct    uint64 // transactions committed in one phase
+	Committed uint64 // prepared transactions that were committed
+	Aborted   uint64 // transactions aborted by finalization or by recovery
+	Conflicts uint64 // Prepares that failed read validation
+	Locked    uint64 // Prepares that were rejected because of a lock
+	Queued    uint64 // commands that had to wait for a lock
 }
 
 type counters struct {
 	prepared, direct, committed, aborted, conflicts, locked, queued atomic.Uint64
 }
 
-// Counters returns what was counted. It may be called at any time.
+// Counters returns the current counts. It may be called at any time.
 func (m *Machine) Counters() Counters {
 	c := &m.counters
 	return Counters{
@@ -54,8 +54,8 @@ func (m *Machine) Counters() Counters {
 	}
 }
 
-// Relied returns the locks that prepared transactions rely on, by their owners: see command.Prepare. They must not be changed.
-// It may be called at any time.
+// LockDependencies returns the row locks that prepared transactions depend on, keyed by the lock owner; see
+// command.Prepare. The caller must not modify them. It may be called at any time.
 func (m *Machine) Relied() map[object.TransactionID][]command.RowLocks {
 	l := &m.transactions
 	l.mu.Lock()
@@ -69,18 +69,17 @@ func (m *Machine) Relied() map[object.TransactionID][]command.RowLocks {
 	return relied
 }
 
-// maxWaitsFor bounds what is told of one that waits, maxExplained those of whom
-// anything is told: what they wait for is looked up while nothing can be applied.
+// maxWaitsFor limits the blockers reported for one waiter, and maxExplained limits the waiters whose blockers are
+// reported. The limits are needed because looking up blockers stalls the apply goroutine.
 const (
 	maxWaitsFor  = 16
 	maxExplained = 256
 )
 
-// Transactions lists the transactions in one of the states, or all where none is
-// named, ascending by node, incarnation and sequence. One that only waits is unknown.
-// Left out are those that are kept although somebody has said to forget them.
-// It may be called at any time; it includes what is applied and not yet committed to
-// the store.
+// Transactions lists the transactions that are in one of the given states, or all of them if no state is given,
+// sorted by node, incarnation and sequence. A transaction that is only waiting has the state TransactionUnknown.
+// Records that are marked as forgotten but still retained are omitted. Transactions may be called at any time, and
+// includes changes that are applied but not yet committed to the store.
 func (m *Machine) Transactions(states ...command.TransactionState) []TransactionInfo {
 	wanted := func(s command.TransactionState) bool { return len(states) == 0 || slices.Contains(states, s) }
 	l := &m.transactions
@@ -125,8 +124,8 @@ func (m *Machine) Transactions(states ...command.TransactionState) []Transaction
 	return list
 }
 
-// Locks lists at most limit locks that are held or waited for: first those of objects,
-// ascending, then those of ranges. It may be called at any time.
+// Locks lists up to limit locks that are held or waited for: object locks in ascending order, then range locks. It
+// may be called at any time.
 func (m *Machine) Locks(limit int) []locks.Info {
 	l := &m.transactions
 	l.mu.Lock()
@@ -140,7 +139,8 @@ func (m *Machine) Locks(limit int) []locks.Info {
 	return list
 }
 
-// Fences reports whether a descriptor has the partition refuse statements that it has executed until now.
+// Fences reports whether installing the descriptor makes the partition reject statements that it has accepted so
+// far.
 func (m *Machine) Fences(b *command.InstallTable) bool {
 	v := m.Published.Load()
 	if v == nil || !b.Table.Fenced {

@@ -7,22 +7,24 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A transaction over partitions that share a log is one entry of it: all partitions
-// consider their parts there, and all carry them out if all vote yes. So nothing is
-// locked or staged, and nothing is left to be concluded. Groups that move between them do so in one entry, too.
+// A transaction whose partitions all belong to one Raft group commits in a single log entry. Each partition votes
+// on its part, and all of them apply their parts if every vote is yes. Nothing is locked or staged in the store,
+// and there is no second phase. Placement groups also move between such partitions in a single entry.
 
-// considered is a part between Consider and Decide.
+// singleEntryPart holds this partition's part of a single-entry commit between the vote (Machine.Consider) and the
+// decision (Machine.Decide).
 type considered struct {
-	c      *command.Command // nil: the part was decided before
-	p      *preparing       // nil: the vote is no, or it is no part of a transaction
+	c      *command.Command // nil if deduplication already answered the command
+	p      *preparing       // nil if the vote is no or the command is a move
 	answer any
 }
 
-// errNotJoint is of what must not get into a log.
-var errNotJoint = errors.New("command cannot be executed jointly")
+// errNotSingleEntry reports a command that should never have been proposed as part of a single-entry commit.
+var errNotJoint = errors.New("command cannot be part of a single-entry commit")
 
-// CanBeJoint reports whether a command can be executed jointly with those of other
-// partitions: a part of a transaction that is whole, and does not wait; or a Depart of groups, which their new partition gets as well.
+// CanUseSingleEntry reports whether a command can be part of a single-entry commit with commands of other
+// partitions. This holds for a Prepare that is complete in one command and does not wait for locks, and for a
+// Depart of placement groups, which the destination partition also receives.
 func CanBeJoint(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Prepare:
@@ -33,8 +35,8 @@ func CanBeJoint(body command.Body) bool {
 	return false
 }
 
-// Consider votes about a part of a transaction; see replication.Joint. A yes that is not
-// carried out is answered, and remembered, as a refusal.
+// Consider votes on this partition's part of a single-entry commit; see replication.Joint. If the vote is yes but
+// the part is not applied in the end, a rejection is returned and recorded instead.
 func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool, err error) {
 	x := &m.entry
 	c, err := m.decoder.Command(encoded)
@@ -50,8 +52,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 		return nil, false, x.failed(err)
 	}
 	if m.joint.answer = answer; answer != nil {
-		// A yes that is remembered does not say that the part was carried out. So it lets
-		// nobody else carry out anything.
+		// A recorded yes vote does not prove that the part was applied, so it must not allow the other partitions
+		// to apply theirs.
 		return answer, false, nil
 	}
 	m.joint.c = c
@@ -75,7 +77,7 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	case err != nil:
 		return nil, false, x.failed(err)
 	case v == nil && p.rest:
-		v = refuseVote(command.Withdrawn) // it takes more than one entry
+		v = refuseVote(command.Withdrawn) // the part needs more than one log entry
 	case v == nil:
 		v, m.joint.p = &command.Vote{Results: p.results}, p
 	}
@@ -83,8 +85,8 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	return v, m.joint.p != nil, nil
 }
 
-// place gives what a part creates the location version that the oracle assigns in the
-// same entry, and returns it; 0 where it assigns none.
+// assignLocationVersion gives the objects that b creates the location version that the oracle assigned earlier in
+// the same log entry. It returns that version, or 0 if the oracle assigned none.
 func place(b *command.Prepare, earlier []any) object.LocationVersion {
 	for _, o := range earlier {
 		a, ok := o.(*command.Assigned)
@@ -103,7 +105,7 @@ func place(b *command.Prepare, earlier []any) object.LocationVersion {
 	return 0
 }
 
-// Decide carries out the part that was considered, or drops it.
+// Decide applies or discards the part that the machine has just voted on.
 func (m *Machine) Decide(carryOut bool, earlier []any) (vote any, err error) {
 	x, j := &m.entry, m.joint
 	m.joint = considered{}

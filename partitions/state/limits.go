@@ -6,75 +6,75 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/compute"
 )
 
-// Limits bound what one command and one read may do. Those of commands are the
-// same on all replicas of a group for ever: they decide results.
+// Limits bounds the work of one command and of one read. The limits on commands affect results, so they must be
+// equal on all replicas of a Raft group and must never change.
 type Limits struct {
-	// ChunkBytes bounds the rows of one chunk, unless the read says otherwise.
-	// Default: 256 KiB.
+	// ChunkBytes limits the row bytes in one result chunk, unless the read sets its own limit. Default: 256 KiB.
 	ChunkBytes int
-	// GroupBytes bounds what a read gathers for groups, first rows or distinct rows
-	// before it lets go of it. Default: 8 MiB.
+	// WorkMemBytes limits the memory that a read uses for GROUP BY, top-N or DISTINCT before it sends a partial
+	// result. Default: 8 MiB.
 	GroupBytes int
-	// Programs keeps decoded programs. Default: NewPrograms, for this machine alone.
+	// ExprCache caches decoded pushed-down expressions. Default: a cache from NewExprCache that only this machine
+	// uses.
 	Programs *compute.Cache
-	// RecentBytes bounds the objects that are kept in memory because commands or reads
-	// have found them in the store. Default: 8 MiB.
+	// ObjectCacheBytes limits the cache of objects that commands or reads have looked up in the store. Default: 8
+	// MiB.
 	RecentBytes int
-	// ColumnBytes bounds the columns that are kept of tables which are read again and again. Default: 8 MiB.
+	// ColumnCacheBytes limits the columnar cache for tables that are scanned repeatedly. Default: 8 MiB.
 	ColumnBytes int
-	// Memory is what reads, and evaluations beside the log, take from for large values that
-	// their expressions make; nil: no bound.
+	// Memory is the budget for large values that expressions create during reads and during evaluation on the
+	// leader. Nil means unlimited.
 	Memory *memory.Budget
-	// Turns are what these wait for where they take long; nil: they do not.
+	// TimeSlices schedules long-running reads and evaluations on the leader. If it is nil, they never wait for a
+	// time slice.
 	Turns *turns.Turns
-	// StagedBytes bounds the rows that transactions have staged and that are kept in
-	// memory beside the store; negative: none. Default: 16 MiB.
+	// StagedBytes limits the staged rows that are cached in memory in addition to being stored. A negative value
+	// disables this cache. Default: 16 MiB.
 	StagedBytes int
-	// GroupObjects bounds the rows of groups that leave, or are copied, in one step. Default: 1024.
+	// PlacementGroupObjects limits the placement group rows that are moved or copied in one step. Default: 1024.
 	GroupObjects int
 }
 
-// Bounds of a single command. They are part of the meaning of logs: a change of
-// one needs a new kind of command.
+// Limits on a single command. They affect the result of replaying the log, so changing one requires a new kind of
+// command.
 const (
-	// maxRangesScanned and maxRangesScannedBytes bound what the ranges of one Prepare have
-	// looked at. A part that has read more, of tables that have changed since, is in
-	// conflict.
+	// maxRangesScanned and maxRangesScannedBytes limit the objects that one Prepare scans to validate its ranges.
+	// If a transaction read more than this from tables that have changed since, the Prepare reports a conflict.
 	maxRangesScanned      = 1 << 20
 	maxRangesScannedBytes = 256 << 20
-	// maxDepartBytes bounds the rows of one Departed.
+	// maxDepartBytes limits the row bytes in the result of one Depart.
 	maxDepartBytes = 8 << 20
-	// maxLocks bounds the objects and ranges that are locked in a partition together, and
-	// maxTransactionLocks those of one transaction: beyond, Prepares and Locks are refused
-	// as Busy, or fail with 54000. What a Write over spans changes lies in a range that is
-	// locked, and counts as that.
+	// maxLocks limits the locked objects and ranges in a partition; beyond it, Prepares are rejected with
+	// command.Busy. maxTransactionLocks is the limit for one transaction; beyond it, the Prepare fails with
+	// SQLSTATE 54000. A Write over spans locks its ranges, so the objects that it changes do not count
+	// individually.
 	maxLocks            = 1 << 20
 	maxTransactionLocks = 1 << 18
-	// maxStagedBytes bounds what one transaction stages in a partition, beside a load.
+	// maxStagedBytes limits the bytes that one transaction stages in a partition. It does not apply to bulk loads.
 	maxStagedBytes = 1 << 30
-	// maxTransactions bounds the transactions that are known: locking, prepared, or
-	// committed and not forgotten. Beyond, those with several participants are refused as
-	// Busy. maxForgotten bounds those among them that somebody other than their
-	// coordinator has said to be concluded everywhere: the oldest go.
+	// maxTransactions limits the transaction records: those that hold locks, are prepared, or are committed but not
+	// forgotten. Beyond it, new transactions with several participants are rejected with command.Busy. maxForgotten
+	// limits the records that a node other than the coordinator has reported as committed everywhere. The oldest of
+	// these are dropped first.
 	maxTransactions = 1 << 16
 	maxForgotten    = 1 << 10
-	// maxAborted bounds the transactions of one coordinating node that are remembered as
-	// aborted. Beyond, all up to the oldest are.
+	// maxAborted limits the aborted transactions that are recorded individually for one coordinator node. Beyond
+	// it, the oldest record is dropped, and all of the node's transactions up to that one count as aborted.
 	maxAborted = 4096
-	// maxParticipants bounds the participants of a transaction, maxPartWrites the Writes of
-	// a part.
+	// maxParticipants limits the participants of a transaction. maxPartWrites limits the Writes in one
+	// participant's part.
 	maxParticipants = 1 << 12
 	maxPartWrites   = 1 << 10
-	// A Conclude carries out so many effects, or a little more than so many bytes; the rest
-	// is for the next.
+	// One command.Conclude applies at most this many effects, and stops after the row that reaches this many bytes.
+	// The next one continues with the rest.
 	maxConcludeObjects = 16384
 	maxConcludeBytes   = 8 << 20
-	// maxConcludeLocks bounds the objects that a Conclude gives up of a transaction that is committed.
+	// maxFinalizeLocks limits the object locks that one command.Conclude releases.
 	maxConcludeLocks = 16384
-	// concludeObjectBytes is how many bytes there are for each of Conclude.Objects.
+	// finalizeBytesPerObject is the byte budget for each object that Conclude.Objects allows.
 	concludeObjectBytes = 256
-	// forgetPerFloor bounds the markers that one RaiseFloor removes; the rest are
-	// void all the same, and are removed by later ones. An entry has those of several partitions.
+	// maxPurgedMarkers limits the expired markers that one command.RaiseFloor deletes. The remaining ones are
+	// ignored until a later command deletes them. One log entry may hold such commands for several partitions.
 	forgetPerFloor = 512
 )
 
@@ -103,5 +103,6 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// NewPrograms makes a cache of programs that machines can share. Large ones take from the budget, which may be nil.
+// NewExprCache returns a cache of pushed-down expressions that several machines can share. Large expressions are
+// charged to budget, which may be nil.
 func NewPrograms(budget *memory.Budget) *compute.Cache { return compute.NewCache(4096, budget) }

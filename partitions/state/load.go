@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// load fills what Open has emptied.
+// load rebuilds the machine's in-memory state from the store, after Open has reset it.
 func (m *Machine) load(r storage.Reader) error {
 	var err error
 	if m.live, err = schema.Load(r, m.partition); err != nil {

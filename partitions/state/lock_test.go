@@ -118,5 +118,5 @@ func TestRevisionMoves(t *testing.T) {
 
 // locksLeft is what is counted where a transaction holds n objects exclusively, and nobody waits.
 func locksLeft(n int) string {
-	return fmt.Sprintf("%d held of %d objects, %d intents of %d, 0 who wait, 0 of them moves, 0 who may pass, 0 wide, of 0 bytes", n, n, n, n)
+	return fmt.Sprintf("%d locks held on %d objects, %d intents on %d objects, 0 waiters (0 oracle commands, 0 may skip the queue, 0 with ranges), 0 bytes queued", n, n, n, n)
 }

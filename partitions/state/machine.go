@@ -20,33 +20,34 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Events tell what was applied; each may be nil. They are called by the goroutine
-// that applies and must not block.
+// Events holds optional callbacks that report what the machine has applied. They run on the apply goroutine and
+// must not block.
 type Events struct {
-	// Arrived is called when objects, tables or slots have come that parked commands
-	// may wait for, once they can be read.
+	// Arrived is called once newly arrived objects, tables or slots can be read, or write intents were released.
+	// Requests that were waiting for them can then be retried.
 	Arrived func()
-	// Lagging is called after each step of a copy that does not catch up with the writers of its group, whose rows are in spans.
+	// Lagging is called after each copy step if the copy of a placement group cannot catch up with the writes to
+	// it. spans covers the placement group's rows.
 	Lagging func(spans []command.Span)
-	// Panicked is called when what a statement computes has panicked, which ends the statement.
+	// Panicked is called when evaluating a statement's expressions panics. The statement fails.
 	Panicked func(cause any, stack []byte)
 }
 
-// Machine is the state machine of one partition: a replication.StateMachine.
+// Machine is the state machine of one partition. It implements replication.StateMachine.
 type Machine struct {
 	partition object.PartitionID
 	limits    Limits
 	events    Events
 	reads.Partition
 
-	// Of the goroutine that applies:
+	// The fields below are owned by the apply goroutine.
 	space    *storage.Space
-	live     *schema.Schema // with what was applied since the last publication
-	pending  bool           // live is newer than what is published
-	arrivals bool           // to be told at the next publication
-	// underwayChanged says that transactions or moves are not as they are published.
+	live     *schema.Schema // includes applied changes that are not published yet
+	pending  bool           // live is newer than the published schema
+	arrivals bool           // call Events.Arrived after the next commit
+	// inFlightChanged is true if transactions or moves have changed since they were last published to readers.
 	underwayChanged bool
-	// ownTables says that no reader has the maps of live.
+	// ownTables is true if the maps in live are not shared with readers.
 	ownTables bool
 	sizes     sizes
 	outcomes  outcomes.Windows
@@ -55,15 +56,16 @@ type Machine struct {
 	joint     considered
 	worker    compute.Worker
 	locks     locks.Table
-	headed    map[object.TableID]bool // tables that may have rows with heads
-	// transactions are those that are known here.
+	headed    map[object.TableID]bool // tables that may have row summaries
+	// transactions holds the transactions that this partition has a record of.
 	transactions transactions
 	aborted      aborted
-	finished     []finished // to be told at the next commit
-	// transit are the moves out of here that are not known to have arrived. Apply owns it.
+	finished     []finished // results to deliver after the next commit
+	// movesInTransit holds the outgoing moves that are not known to have arrived. It is owned by the apply
+	// goroutine.
 	transit map[object.LocationVersion]bool
-	copies  stored.Copies  // of large groups that move
-	hidden  objects.Hidden // by those, and by loads
+	copies  stored.Copies  // large placement groups that are being moved
+	hidden  objects.Hidden // spans hidden by copies and by bulk loads
 
 	outgoing atomic.Int64
 	applied  atomic.Uint64 // commands executed since start
@@ -78,7 +80,7 @@ var (
 	_ replication.Joint        = (*Machine)(nil)
 )
 
-// New makes the state machine of a partition.
+// New returns the state machine for a partition.
 func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 	limits = limits.withDefaults()
 	m := &Machine{
@@ -96,7 +98,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 	return m
 }
 
-// Open reads what the machine keeps in memory.
+// Open loads the machine's in-memory state from space.
 func (m *Machine) Open(space *storage.Space) error {
 	m.space = space
 	m.Reset()
@@ -115,8 +117,8 @@ func (m *Machine) Open(space *storage.Space) error {
 	return nil
 }
 
-// Apply executes the commands of an entry. An error is a failure of storage, or a
-// command that this version does not know.
+// Apply executes the commands of a log entry. It returns an error only for a storage failure or for a command that
+// this version does not know.
 func (m *Machine) Apply(e replication.Entry, batch *storage.Batch) ([]any, error) {
 	m.BeginEntry(e, batch)
 	results := make([]any, len(e.Commands))
@@ -130,13 +132,13 @@ func (m *Machine) Apply(e replication.Entry, batch *storage.Batch) ([]any, error
 	return results, nil
 }
 
-// BeginEntry begins to apply an entry command by command; see replication.Joint.
+// BeginEntry starts applying a log entry one command at a time; see replication.Joint.
 func (m *Machine) BeginEntry(e replication.Entry, batch *storage.Batch) {
 	m.Changes.Open(e.Index - 1)
 	m.entry.reset(m, batch, e)
 }
 
-// Execute executes the next command of the entry.
+// Execute executes the next command of the current log entry.
 func (m *Machine) Execute(b []byte) (any, error) {
 	c, err := m.decoder.Command(b)
 	if err != nil {
@@ -150,13 +152,13 @@ func (m *Machine) Execute(b []byte) (any, error) {
 	return result, nil
 }
 
-// FinishEntry ends the entry. Committed shows it.
+// FinishEntry completes the current log entry. Its changes become visible to readers in Committed.
 func (m *Machine) FinishEntry() {
 	m.entry.finish()
 	m.Hide()
 }
 
-// Committed shows readers what Apply has changed.
+// Committed publishes the applied changes to readers after their batch has been committed.
 func (m *Machine) Committed(index uint64) {
 	var changed *schema.Schema
 	if m.pending {
@@ -184,11 +186,11 @@ func (m *Machine) Committed(index uint64) {
 	}
 }
 
-// run executes a command unless it was before. raw is the command as it is in the log.
-// The answer to one that has to wait is a *Pending.
+// run executes a command unless it is a duplicate. raw is the command as encoded in the log. If the command must
+// wait for a lock, the result is a *PendingCommand.
 func (x *entry) run(c *command.Command, raw []byte) (any, error) {
 	m := x.m
-	if c.ID == (object.CommandID{}) { // the leader's own, which is not sent again
+	if c.ID == (object.CommandID{}) { // issued by the leader itself, and never resent
 		return x.runUnnamed(c)
 	}
 	answer, err := x.admit(c)
@@ -218,8 +220,9 @@ func (x *entry) runUnnamed(c *command.Command) (any, error) {
 	return result, err
 }
 
-// admit looks whether a command is to be executed. One that is not has an
-// answer: it was before, or is too old to know, or there are too many senders.
+// admit deduplicates a command. It returns nil if the command should be executed. Otherwise it returns the answer
+// to send: the saved outcome of a duplicate, or a rejection if the command is too old or there are too many
+// senders.
 func (x *entry) admit(c *command.Command) (answer any, err error) {
 	switch verdict, outcome := x.m.outcomes.Admit(c.ID, c.Acknowledged); {
 	case verdict == outcomes.Full:
@@ -232,30 +235,31 @@ func (x *entry) admit(c *command.Command) (answer any, err error) {
 	return nil, nil
 }
 
-// failed is the error of an entry that this replica cannot apply.
+// wrapError adds the partition and the log index to an error that prevents this replica from applying the entry.
 func (x *entry) failed(err error) error {
 	return fmt.Errorf("partition %d, entry %d: %w", x.m.partition, x.index, err)
 }
 
-// repeatable is what is remembered of an outcome; nil: that there was one.
+// outcomeToSave returns the outcome to save for deduplication. It returns nil for a large outcome, so that only the
+// fact of execution is saved.
 func repeatable(body command.Body, outcome any) any {
 	if b, ok := body.(*command.Prepare); ok && b.Evaluated != nil && b.Evaluated.Large {
 		return nil
 	}
 	if departed, ok := outcome.(*command.Departed); ok && (len(departed.Members) > 0 || slices.ContainsFunc(departed.Objects, hasLargeRow)) {
-		return nil // the Depart is sent anew, and finds in outgoing markers what has left
+		return nil // a retried Depart finds the rows in the outgoing markers
 	}
 	return outcome
 }
 
 func hasLargeRow(d command.Departure) bool { return len(d.Row) >= storage.LargeValue }
 
-// remember notes the outcome of a command that was admitted.
+// saveOutcome saves the outcome of an admitted command for deduplication.
 func (x *entry) remember(id object.CommandID, outcome any) {
 	x.m.outcomes.Remember(id, x.encoded(outcome))
 }
 
-// encoded is an outcome as it is remembered.
+// encodeOutcome returns a newly allocated encoding of an outcome.
 func (x *entry) encoded(outcome any) []byte {
 	if outcome == nil {
 		return nil
@@ -264,7 +268,7 @@ func (x *entry) encoded(outcome any) []byte {
 	return append(make([]byte, 0, len(x.value)), x.value...)
 }
 
-// attempt executes a command, or has it wait for a lock.
+// executeOrEnqueue executes a command, or queues it if it must wait for a lock.
 func (x *entry) attempt(c *command.Command, raw []byte) (any, error) {
 	if !x.m.locks.Idle() && x.waits(c.Body) {
 		return x.enqueue(c, raw)
@@ -277,8 +281,8 @@ func (x *entry) attempt(c *command.Command, raw []byte) (any, error) {
 	return result, err
 }
 
-// waits reports whether a command meets a lock, of those that always wait. Prepare and
-// Lock look themselves.
+// mustWait reports whether a command conflicts with a lock. It covers only the kinds of command that always wait on
+// a conflict. A Prepare does its own check.
 func (x *entry) waits(body command.Body) bool {
 	switch body.(type) {
 	case *command.Write, *command.Depart, *command.Arrive, *command.InstallTable, *command.DropTable, *command.InstallSlots:
@@ -289,7 +293,7 @@ func (x *entry) waits(body command.Body) bool {
 	return false
 }
 
-// execute does what a command says.
+// execute dispatches a command to its handler.
 func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
 	switch b := body.(type) {
 	case *command.Write:
@@ -328,8 +332,8 @@ func (x *entry) execute(body command.Body, by object.CommandID) (any, error) {
 	return nil, fmt.Errorf("unknown command %T", body)
 }
 
-// refuse is the answer to a command that is not executed. Those whose own answer has no
-// place for a refusal (Conclude, Resolve) are given a Result.
+// rejectCommand builds the answer to a command that is not executed. Commands whose own answer type cannot hold a
+// rejection (command.Conclude, command.Resolve) get a Result.
 func refuse(body command.Body, reason command.Reason) any {
 	refusal := &command.Refusal{Reason: reason}
 	switch b := body.(type) {
@@ -341,8 +345,8 @@ func refuse(body command.Body, reason command.Reason) any {
 	return &command.Result{Refusal: refusal}
 }
 
-// change returns a copy of the live schema that may be changed; it is published when
-// the entry can be read.
+// mutableSchema returns a private copy of the live schema that the caller may modify. The copy is published when
+// the log entry becomes visible to readers.
 func (m *Machine) change() *schema.Schema {
 	if !m.pending {
 		v := *m.live
@@ -351,8 +355,8 @@ func (m *Machine) change() *schema.Schema {
 	return m.live
 }
 
-// changeTables is change for who changes maps of the schema: they are copied once for all commands that are
-// published together.
+// mutableSchemaMaps is like mutableSchema, but the caller may also modify the schema's maps. The maps are copied
+// once for all commands that are published together.
 func (m *Machine) changeTables() *schema.Schema {
 	v := m.change()
 	if !m.ownTables {
@@ -370,10 +374,11 @@ func (m *Machine) publishSizes() {
 	m.sizes.changed = m.sizes.changed[:0]
 }
 
-// maxListed bounds the transactions that are listed for readers: that is done for each commit which changes one.
+// maxPublishedTransactions limits the transaction list that is published to readers, because the list is rebuilt on
+// every commit that changes a transaction.
 const maxListed = 256
 
-// underway is what readers are to be shown of transactions and moves.
+// collectInFlight returns the summary of open transactions and moves to publish to readers.
 func (m *Machine) underway() *reads.Underway {
 	m.underwayChanged = false
 	u := &reads.Underway{Moves: m.outgoing.Load() > 0, Unlisted: len(m.transactions.byID) > maxListed}
@@ -386,14 +391,14 @@ func (m *Machine) underway() *reads.Underway {
 	return u
 }
 
-// addOutgoing counts moves that depart, or are settled.
+// addOutgoing adjusts the count of outgoing moves when one departs or is cleaned up.
 func (m *Machine) addOutgoing(moves int64) {
 	m.outgoing.Add(moves)
 	m.underwayChanged = true
 }
 
-// Outgoing counts the moves that have departed and are not settled.
+// Outgoing returns the number of moves that have departed and are not cleaned up yet.
 func (m *Machine) Outgoing() int64 { return m.outgoing.Load() }
 
-// Applied counts the commands executed since the start.
+// Applied returns the number of commands executed since the machine was created.
 func (m *Machine) Applied() uint64 { return m.applied.Load() }

@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// depart takes objects out, and remembers its answer until the floor. atOnce says that they arrive in the same entry.
+// depart removes the objects of a move from the source partition. It stores its result, for retries, until the move
+// is cleaned up or the version floor passes it. atOnce is true if the objects arrive in the same log entry.
 func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error) {
 	if b.Move < x.m.live.Floor {
 		return refuse(b, command.Superseded).(*command.Departed), nil
@@ -80,9 +81,9 @@ func (x *entry) depart(b *command.Depart, atOnce bool) (*command.Departed, error
 	return answer, nil
 }
 
-// depart notes a move whose objects are in no partition until they have arrived.
+// addMoveInTransit records a move whose objects are in no partition until they arrive.
 func (m *Machine) depart(move object.LocationVersion, to object.PartitionID) {
-	if to == 0 { // a release: there are no objects
+	if to == 0 { // a release moves no objects
 		return
 	}
 	if m.transit == nil {
@@ -91,15 +92,14 @@ func (m *Machine) depart(move object.LocationVersion, to object.PartitionID) {
 	m.transit[move] = true
 }
 
-// departedFrom reports whether a move that is not known to have arrived has taken an
-// object out of spans.
+// hasObjectsInTransit reports whether a move that is not known to have arrived has removed an object from spans.
 func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
 	for _, s := range spans {
 		if slices.ContainsFunc(x.m.hidden.In(s), func(h objects.HiddenSpan) bool { return x.m.transit[h.Left] }) {
 			return true, nil
 		}
 	}
-	for move := range x.m.transit { // one is enough: the order does not matter
+	for move := range x.m.transit { // any match suffices, so map order does not matter
 		for i := range spans {
 			lower := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, spans[i].Start)
 			upper := stored.AppendVersionKey(nil, stored.PrefixOutgoing, move, spans[i].End)
@@ -115,7 +115,7 @@ func (x *entry) departedFrom(spans []command.Span) (left bool, err error) {
 	return false, nil
 }
 
-// departOne takes one object out, if it can. The first may be of any size.
+// departOne removes one object for a move, if possible. The first object of a Depart may exceed the byte budget.
 func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first bool) (command.Departure, error) {
 	stays := command.Departure{}
 	c, err := x.Object(id)
@@ -129,14 +129,14 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 	t := x.m.live.Tables[id.Table()]
 	switch {
 	case marked && m.Version >= b.Move || c.Present && c.Record.Version >= b.Move:
-		// Something newer has happened to the id: this is not its move any more.
+		// The id has a newer location version, so this move is obsolete for it.
 		return stays, nil
 	case b.To == 0:
 		if c.Present {
 			return stays, nil
 		}
 		if t != nil && x.m.live.Home(t, id) {
-			// The static rule makes it this partition's again, at once.
+			// Static placement immediately makes this partition the owner again.
 			return command.Departure{Gone: true}, x.Unmark(id)
 		}
 		return command.Departure{Gone: true}, x.expire(id, stored.Marker{Kind: stored.Released, Version: b.Move})
@@ -150,7 +150,7 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 		return stays, err
 	}
 	row := c.Record.Row
-	if len(row) < storage.LargeValue { // large ones are never changed; see Batch.SetParts
+	if len(row) < storage.LargeValue { // large rows are never overwritten; see Batch.SetParts
 		row = append([]byte(nil), row...)
 	}
 	room.take(t, len(row), 0)
@@ -162,7 +162,7 @@ func (x *entry) departOne(b *command.Depart, id object.ID, room *room, first boo
 	return gone, x.expire(id, stored.Marker{Kind: stored.Departed, Version: b.Move, To: b.To, Left: x.index})
 }
 
-// takeOut removes an object that moves away.
+// removeMovedObject removes an object that is moving to another partition.
 func (x *entry) takeOut(c *writes.Cell) {
 	if planted.Is(planted.DoubleMove) {
 		return
@@ -173,14 +173,14 @@ func (x *entry) takeOut(c *writes.Cell) {
 	}
 }
 
-// expire remembers something of an id until the floor.
+// setExpiringMarker sets a marker that expires when the version floor passes its version.
 func (x *entry) expire(id object.ID, m stored.Marker) error {
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixExpiries, m.Version, id)
 	x.batch.Set(x.key, nil)
 	return x.Mark(id, m)
 }
 
-// departAgain gives the first answer.
+// replayDepart rebuilds the result of a Depart that was already executed.
 func (x *entry) departAgain(b *command.Depart) (*command.Departed, error) {
 	answer := &command.Departed{Objects: make([]command.Departure, len(b.Objects))}
 	for i, id := range b.Objects {
@@ -201,7 +201,7 @@ func (x *entry) departAgain(b *command.Depart) (*command.Departed, error) {
 	return answer, err
 }
 
-// arrive puts objects in, each once for each move.
+// arrive stores the objects of a move at the destination. Each object is stored at most once per move.
 func (x *entry) arrive(b *command.Arrive) (*command.Result, error) {
 	live := x.m.live
 	if b.Move < live.Floor {
@@ -254,7 +254,7 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 	}
 	if x.m.live.Members[a.ID.Table()] != nil {
 		if marked && m.Version > move {
-			return false, nil // it has gone on
+			return false, nil // the placement group has already moved on
 		}
 		return false, x.arriveGroup(move, a)
 	}
@@ -263,14 +263,14 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 		return false, err
 	}
 	if marked && m.Version > move || c.Present {
-		return false, nil // it has come and gone on, or is there
+		return false, nil // the object has already moved on, or is already here
 	}
 	if err := x.Unmark(a.ID); err != nil {
 		return false, err
 	}
 	if a.Row != nil {
 		revision := a.Revision
-		if revision == 0 { // of a version that did not carry it
+		if revision == 0 { // sent by an older release that omitted revisions
 			revision = x.revision()
 		}
 		x.Put(c, objects.Record{Version: move, Revision: revision, Row: a.Row})
@@ -278,7 +278,8 @@ func (x *entry) arriveOne(move object.LocationVersion, a *command.Arrival) (came
 	return a.Row != nil, nil
 }
 
-// settleMoves drops the outgoing values of moves, or notes that they have arrived.
+// cleanUpMoves deletes the outgoing markers of finished moves. If b.Arrived is set, it only records that the moves
+// have arrived.
 func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 	for _, move := range b.Moves {
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixMoves, move, "")
@@ -314,8 +315,8 @@ func (x *entry) settleMoves(b *command.Settle) (*command.Result, error) {
 	return &command.Result{}, nil
 }
 
-// countSettled takes the moves below a floor, which are settled by it, out of the
-// count of outgoing ones.
+// forgetMovesBelow removes the moves below floor from the in-transit set and from the count of outgoing moves.
+// Raising the version floor cleans them up implicitly.
 func (x *entry) countSettled(floor object.LocationVersion) (err error) {
 	lower, upper := stored.VersionRange(stored.PrefixMoves, 0, floor)
 	it, err := x.batch.NewIterator(lower, upper)
@@ -331,7 +332,8 @@ func (x *entry) countSettled(floor object.LocationVersion) (err error) {
 	return it.Close()
 }
 
-// forget removes markers that the floor has made void, within a bound. It returns how many it has looked at.
+// purgeExpiredMarkers deletes up to maxPurgedMarkers markers that the version floor has passed. It returns the
+// number of markers that it examined.
 func (x *entry) forget() (int, error) {
 	x.flush()
 	lower, upper := stored.VersionRange(stored.PrefixExpiries, 0, x.m.live.Floor)

@@ -9,27 +9,26 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Pending is what Apply gives in place of the outcome of a command that waits in the
-// queue. Repeats of the command are given the same one while it waits.
+// PendingCommand stands in for the outcome of a command that waits in the lock queue. Apply returns the same
+// PendingCommand for every retry while the command waits.
 //
-// On every replica it is done when the entry that has executed the command is
-// committed. Where the machine is opened anew, because the state was replaced by that
-// of another replica, or closed, it is done with the outcome nil: what becomes of the
-// command is not known here. Who waits sends it again, with the same id.
+// It completes, on every replica, when the log entry that executes the command is committed to the store. If the
+// machine is closed, or reopened because a Raft snapshot replaced its state, it completes with a nil outcome. The
+// fate of the command is then unknown here, and the caller should resend it with the same id.
 type Pending struct {
 	done    chan struct{}
 	outcome any // set before done is closed
 	body    command.Body
 }
 
-// Body is what the command does. It must not be changed.
+// Body returns the waiting command. The caller must not modify it.
 func (p *Pending) Body() command.Body { return p.body }
 
-// Done is closed when Outcome can be had.
+// Done returns a channel that is closed when Outcome is available.
 func (p *Pending) Done() <-chan struct{} { return p.done }
 
-// Outcome returns the answer to the command, of the type that Apply would have given;
-// nil where the machine was closed or opened anew. It is to be called after Done.
+// Outcome returns the command's result, of the same type that Apply would have returned. It returns nil if the
+// machine was closed or reopened. Call it only after Done is closed.
 func (p *Pending) Outcome() any {
 	select {
 	case <-p.done:
@@ -39,15 +38,15 @@ func (p *Pending) Outcome() any {
 	}
 }
 
-// pendings are those that are not done, by command. They outlive Close, so that who waits never
-// waits for ever.
+// pendingCommandSet holds the incomplete PendingCommands by command id. It remains usable after Close, so that no
+// caller waits forever.
 type pendings struct {
 	mu     sync.Mutex
 	open   map[object.CommandID]*Pending // guarded by mu
 	closed bool                          // guarded by mu
 }
 
-// of returns that of a command in the queue. The body is kept.
+// getOrCreate returns the PendingCommand for a queued command. It retains body.
 func (s *pendings) of(id object.CommandID, body command.Body) *Pending {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +65,7 @@ func (s *pendings) of(id object.CommandID, body command.Body) *Pending {
 	return p
 }
 
-// finish ends one. Ending it again does nothing.
+// finish completes the PendingCommand for id. A second call does nothing.
 func (s *pendings) finish(id object.CommandID, outcome any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +76,8 @@ func (s *pendings) finish(id object.CommandID, outcome any) {
 	}
 }
 
-// finishAll ends all that there are; with closed also all that are to come.
+// finishAll completes all PendingCommands with a nil outcome. If closed is true, those created later also complete
+// immediately.
 func (s *pendings) finishAll(closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,15 +88,14 @@ func (s *pendings) finishAll(closed bool) {
 	clear(s.open)
 }
 
-// Waiting returns the commands in the queue, and those that have left it in an entry that is not committed yet. It may be
-// called at any time.
+// Waiting returns the commands in the lock queue, and those that left it in a log entry whose batch is not
+// committed yet. It may be called at any time.
 func (m *Machine) Waiting() []*Pending {
 	m.pendings.mu.Lock()
 	defer m.pendings.mu.Unlock()
 	return slices.Collect(maps.Values(m.pendings.open))
 }
 
-// Close ends what waits for commands in the queue; their outcome is nil. The owner
-// calls it when the machine will apply nothing any more. It may be called at any time,
-// and again.
+// Close completes all PendingCommands with a nil outcome. The owner calls it when the machine will apply no more
+// entries. It may be called at any time, and more than once.
 func (m *Machine) Close() { m.pendings.finishAll(true) }

@@ -16,25 +16,25 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// preparing is a Prepare under execution.
+// prepareExecution holds the state of one Prepare command while it is executed.
 type preparing struct {
 	x  *entry
 	b  *command.Prepare
-	t  *transaction // what is known of it; nil: nothing
+	t  *transaction // the transaction's record; nil if there is none yet
 	on *staging
-	// versions are the location versions that effects give to objects that are not there.
+	// versions holds, for each effect, the location version to use if the effect creates the object.
 	versions []object.LocationVersion
 	results  []*command.Result
-	rest     bool // a Write has reached the bounds of an entry
-	joint    bool // all participants decide within this entry
-	// placed is the location version that the oracle gives in this entry to ids that it had
-	// no entry of; 0: it gives none.
+	rest     bool // a Write stopped at the limits of one log entry
+	joint    bool // the Prepare is part of a single-entry commit
+	// assignedVersion is the location version that the oracle assigned, in this log entry, to ids that had no
+	// directory entry. It is 0 if the oracle assigned none.
 	placed object.LocationVersion
 	spent  writes.Spending
 }
 
-// prepare executes a part of a transaction, all or none. Where it meets a lock and is
-// to wait, x.blocked is set and the vote does not count.
+// prepare atomically executes this partition's part of a transaction. If the command must wait for a lock, prepare
+// sets x.blocked and the vote must be ignored.
 func (x *entry) prepare(b *command.Prepare) (*command.Vote, error) {
 	p := &preparing{x: x, b: b, t: x.m.transactions.byID[b.Transaction], on: &x.staging}
 	if len(b.Loaded) > 0 {
@@ -49,7 +49,8 @@ func (x *entry) prepare(b *command.Prepare) (*command.Vote, error) {
 	return p.stage()
 }
 
-// voteOn is a vote as its sender understands it: who has sent a Write gets a Result.
+// voteToAnswer converts a vote to the type that the sender expects. A sender whose Write the leader turned into a
+// Prepare gets a Result.
 func voteOn(b *command.Prepare, v *command.Vote) any {
 	if b.Evaluated == nil || !b.Evaluated.Single {
 		return v
@@ -60,8 +61,8 @@ func voteOn(b *command.Prepare, v *command.Vote) any {
 	return v.Results[0]
 }
 
-// consider looks whether the part can be executed, and computes what it writes, without
-// any effect. The vote is nil where it can be.
+// evaluate checks whether the part can be executed and computes its writes, without changing the partition's state.
+// It returns a nil vote if the part can be executed.
 func (p *preparing) consider() (*command.Vote, error) {
 	p.on.reset(p.x, p.t)
 	for _, step := range [...]func() (*command.Vote, error){
@@ -79,15 +80,16 @@ func (p *preparing) consider() (*command.Vote, error) {
 	return nil, nil
 }
 
-// compared reports whether the part is a large one, whose objects the leader has compared.
+// validatedByLeader reports whether the leader has already validated the part's objects, which it does for large
+// parts.
 func (p *preparing) compared() bool { return p.b.Evaluated != nil && p.b.Evaluated.Compared }
 
-// malformed refuses what no coordinator sends.
+// malformedPrepare returns the error vote for a Prepare that no correct coordinator sends.
 func malformedPrepare(what string) *command.Vote {
 	return &command.Vote{Err: pgerror.New(pgerror.InternalError, "malformed prepare: %s", what)}
 }
 
-// admit decides whether the transaction may be prepared at all.
+// admit checks that the command is well-formed and that the transaction may still be prepared.
 func (p *preparing) admit() (*command.Vote, error) {
 	b := p.b
 	switch {
@@ -96,11 +98,11 @@ func (p *preparing) admit() (*command.Vote, error) {
 	case !slices.IsSorted(b.Participants):
 		return malformedPrepare("participants are out of order"), nil
 	case b.Placed && !p.joint:
-		return malformedPrepare("nothing was placed"), nil
+		return malformedPrepare("location assignment outside a single-entry commit"), nil
 	case len(b.Part.Writes) > maxPartWrites:
 		return malformedPrepare("too many writes"), nil
 	case slices.Contains(b.Part.Writes, nil):
-		return malformedPrepare("no write"), nil
+		return malformedPrepare("missing write"), nil
 	case b.Evaluated != nil && (b.Evaluated.Term != p.x.term || len(b.Part.Writes) > 0):
 		return refuseVote(command.Outdated), nil
 	case b.Grant.Term != 0 && b.Grant.Term != p.x.term:
@@ -112,8 +114,8 @@ func (p *preparing) admit() (*command.Vote, error) {
 	}
 	switch {
 	case state == command.TransactionPrepared || state == command.TransactionCommitted:
-		return malformedPrepare("the transaction is prepared already"), nil
-	case b.Continues && state != command.TransactionPreparing, // it was aborted meanwhile
+		return malformedPrepare("transaction is already prepared"), nil
+	case b.Continues && state != command.TransactionPreparing, // aborted since its previous command
 		!b.Continues && state == command.TransactionPreparing, state == command.TransactionAborted,
 		p.x.m.aborted.has(b.Transaction):
 		return refuseVote(command.Aborted), nil
@@ -127,10 +129,10 @@ func refuseVote(reason command.Reason) *command.Vote {
 	return &command.Vote{Refusal: &command.Refusal{Reason: reason}}
 }
 
-// fewTables are searched faster than a set of them is made.
+// fewTables is the number of tables up to which a linear search is faster than building a set.
 const fewTables = 64
 
-// schema checks that the part was made against the tables as they are.
+// checkSchema checks that the part was planned against the current table descriptors.
 func (p *preparing) schema() (*command.Vote, error) {
 	v, part := p.x.m.live, &p.b.Part
 	for _, t := range part.Tables {
@@ -174,14 +176,13 @@ func (p *preparing) schema() (*command.Vote, error) {
 	return nil, nil
 }
 
-// standings refuses the part if one of its objects is not the partition's.
+// checkOwnership rejects the part if the partition does not own one of its objects.
 func (p *preparing) standings() (*command.Vote, error) {
 	part := &p.b.Part
 	var refusal *command.Refusal
-	// A target that the partition knows nothing of, and whose location is below the floor, is
-	// refused whatever is to be done to it: the object may have moved on, and have
-	// been forgotten here, since the sender asked the oracle. Single commands have the
-	// sender ask again afterwards; here it would be too late.
+	// Reject an unknown target whose location version is below the floor, even if it is not being created. Since
+	// the sender asked the oracle, the object may have moved away and its marker may have expired. For a single
+	// command the sender checks with the oracle afterwards, but for a transaction that would be too late.
 	const creating = true
 	stand := func(target *command.Target) (version object.LocationVersion, err error) {
 		c, err := p.on.Object(target.ID)
@@ -210,8 +211,8 @@ func (p *preparing) standings() (*command.Vote, error) {
 	for _, w := range part.Writes {
 		for i := range w.Targets {
 			if t := &w.Targets[i]; p.placed != 0 && t.Version == p.placed && w.Kind == command.Create {
-				// The oracle had no entry of the id at this point of the log, and the table is not
-				// static: so there is no object, and none has to be looked for.
+				// The oracle had no directory entry for the id at this point in the log, and the table does not use
+				// static placement. The object therefore cannot exist, and the lookup can be skipped.
 				p.x.knownAbsent(t.ID)
 			}
 			if _, err := stand(&w.Targets[i]); err != nil {
@@ -228,10 +229,9 @@ func (p *preparing) standings() (*command.Vote, error) {
 	return p.transit()
 }
 
-// transit refuses what means the objects of key ranges from which one has left and is
-// not known to have arrived: it may be in no partition, so that a transaction which means
-// all objects of several partitions would leave it out. From the locks of the spans on
-// nothing leaves them, or comes in (DESIGN.md, "Ranges and moves").
+// checkMovesInTransit rejects the part if an object has left one of its key ranges and is not known to have
+// arrived. Such an object may be in no partition, so a transaction that scans several partitions would miss it.
+// Once the ranges are locked, no object can leave or enter them (see DESIGN.md, "Ranges and moves").
 func (p *preparing) transit() (*command.Vote, error) {
 	if len(p.x.m.transit) == 0 {
 		return nil, nil
@@ -260,7 +260,7 @@ func (p *preparing) transit() (*command.Vote, error) {
 	return nil, nil
 }
 
-// lock refuses the part, or has it wait, where it meets a lock.
+// checkLocks rejects the part, or makes it wait, if it conflicts with a lock.
 func (p *preparing) lock() (*command.Vote, error) {
 	x, l := p.x, &p.x.m.locks
 	x.print.Of(p.b)
@@ -271,7 +271,7 @@ func (p *preparing) lock() (*command.Vote, error) {
 	switch {
 	case has+more > maxTransactionLocks:
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
-			"a transaction means more than %d objects or ranges of one partition", maxTransactionLocks)}, nil
+			"transaction locks more than %d objects or ranges in one partition", maxTransactionLocks)}, nil
 	case l.Held()+more > maxLocks:
 		return refuseVote(command.Busy), nil
 	}
@@ -292,7 +292,7 @@ func (p *preparing) lock() (*command.Vote, error) {
 	return vote, nil
 }
 
-// table returns the table of an object that is in conflict, or of the first range.
+// conflictTable returns the table of the conflicting object, or of the first range if id is empty.
 func (p *preparing) table(id object.ID) object.TableID {
 	if id != "" {
 		return id.Table()
@@ -303,7 +303,7 @@ func (p *preparing) table(id object.ID) object.TableID {
 	return 0
 }
 
-// compare checks that what the transaction has read is what is there.
+// validateReads checks that the objects and ranges that the transaction read are unchanged.
 func (p *preparing) compare() (*command.Vote, error) {
 	part := &p.b.Part
 	if p.b.Evaluated == nil {
@@ -343,9 +343,8 @@ func (p *preparing) compare() (*command.Vote, error) {
 	return nil, nil
 }
 
-// compareRanges compares ranges with what is stored when an entry is applied. It
-// returns the first that does not hold. The failure is for the client; the error is
-// of storage.
+// validateRanges validates key ranges against the stored state while a log entry is applied. It returns a conflict
+// for the first range that has changed. failure is an error for the client, and err is a storage error.
 func (x *entry) compareRanges(ranges []command.Range) (conflict *command.Conflict, failure *pgerror.Error, err error) {
 	if len(ranges) == 0 {
 		return nil, nil, nil
@@ -359,7 +358,7 @@ func (x *entry) compareRanges(ranges []command.Range) (conflict *command.Conflic
 	return c.CompareRanges(ranges)
 }
 
-// effects does what the transaction has computed before.
+// bufferEffects applies the transaction's precomputed effects to the staging buffer.
 func (p *preparing) effects() (*command.Vote, error) {
 	p.on.command++
 	for i := range p.b.Part.Effects {
@@ -405,8 +404,8 @@ func (p *preparing) put(c *stagedCell, e *command.Effect, version object.Locatio
 	return nil
 }
 
-// writes executes the Writes, in order. At the first that reaches the bounds of an
-// entry they end: the transaction goes on with its rest, and those behind it.
+// runWrites executes the part's Writes in order. It stops at the first Write that reaches the limits of one log
+// entry. The transaction continues later with the rest of that Write and the Writes after it.
 func (p *preparing) writes() (*command.Vote, error) {
 	x := p.x
 	if p.b.Evaluated != nil {
@@ -441,7 +440,7 @@ func (p *preparing) writes() (*command.Vote, error) {
 	return nil, nil
 }
 
-// failedVote tells of a Write that has failed. The error is one of storage.
+// failedVote converts the error of a Write into a vote. A storage failure is returned as an error instead.
 func failedVote(err error) (*command.Vote, error) {
 	var broken writes.StorageFailure
 	if errors.As(err, &broken) {
@@ -450,14 +449,14 @@ func failedVote(err error) (*command.Vote, error) {
 	return &command.Vote{Err: compute.AsError(err)}, nil
 }
 
-// revision is that of what the Prepare writes.
+// revision returns the revision for objects that the Prepare writes.
 func (p *preparing) revision() object.Revision {
 	staged := !p.joint && (len(p.b.Participants) > 1 || p.b.More || p.b.Continues)
 	return object.NewRevision(p.x.m.partition, p.x.index, staged)
 }
 
-// execute makes the part the partition's state, because nobody else takes part, or all
-// others do so in the same entry.
+// commitOnePhase applies the part directly to the partition's state. It is used if this is the only participant, or
+// if all participants commit in the same log entry.
 func (p *preparing) execute() (*command.Vote, error) {
 	x := p.x
 	room := room{}
@@ -473,7 +472,8 @@ func (p *preparing) execute() (*command.Vote, error) {
 	return &command.Vote{Results: p.results}, nil
 }
 
-// carryOut writes an object at once. The new ones of a large part are kept out of the cache, as those of a load are.
+// applyObject applies one buffered object directly. New objects of a large part bypass the cache, as those of a
+// bulk load do.
 func (p *preparing) carryOut(c *stagedCell, room *room) error {
 	x, e := p.x, c.effect(p.revision())
 	if p.compared() && c.base == 0 && e.Creates() {
@@ -485,7 +485,7 @@ func (p *preparing) carryOut(c *stagedCell, room *room) error {
 	return x.carryOut(c.ID, e, room)
 }
 
-// stage locks what the part means and stages what it writes.
+// stage acquires the part's locks and stages its writes in the store.
 func (p *preparing) stage() (*command.Vote, error) {
 	x, b := p.x, p.b
 	staged := 0
@@ -497,7 +497,7 @@ func (p *preparing) stage() (*command.Vote, error) {
 	}
 	if staged > maxStagedBytes && len(b.Loaded) == 0 {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
-			"a transaction changes more than %d bytes of one partition", maxStagedBytes)}, nil
+			"transaction changes more than %d bytes in one partition", maxStagedBytes)}, nil
 	}
 	t := x.openTransaction(b.Transaction, command.TransactionPreparing)
 	state := command.TransactionPreparing
@@ -516,7 +516,7 @@ func (p *preparing) stage() (*command.Vote, error) {
 	}
 	t.replaces = t.replaces || slices.ContainsFunc(p.on.changed, func(c *stagedCell) bool { return c.base != 0 })
 	x.m.transactions.mu.Unlock()
-	x.acquire(t, &x.print) // as lock has left it
+	x.acquire(t, &x.print) // the lock set was computed by checkLocks
 	revision := object.NewRevision(x.m.partition, x.index, true)
 	for _, c := range p.on.changed {
 		x.stage(t, c.ID, c.effect(revision), c.again)

@@ -12,7 +12,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// load executes a Prepare with Loaded, all or none. Its objects are new, and ranges are locked for them: they need neither cells nor locks.
+// prepareBulkLoad atomically executes a Prepare that belongs to a bulk load. Its objects are new and are covered by
+// range locks, so they need neither the write buffer nor individual locks.
 func (p *preparing) load() (*command.Vote, error) {
 	for _, step := range [...]func() (*command.Vote, error){p.admit, p.schema, p.lock} {
 		if vote, err := step(); vote != nil || err != nil {
@@ -41,14 +42,16 @@ func (p *preparing) load() (*command.Vote, error) {
 	return vote, nil
 }
 
-// The record of a transaction is written with each command: it has no more loads, and none with longer bounds.
+// Limits on the number of in-place bulk loads in a transaction and on the size of their span keys. They keep the
+// transaction record small, because every command rewrites it.
 const (
 	maxLoads     = 64
 	maxLoadBytes = 512
 )
 
-// inPlace returns the load to which the command's objects are written in place; nil: they are to be staged. It begins one where
-// the partition has nothing of their table, and an abort can take them back by deleting a range: nothing is derived from them.
+// inPlaceBulkLoad returns the bulk load into which the command's objects are written in place, or nil if they must
+// be staged. It starts an in-place bulk load only if the table is empty in this partition and nothing is derived
+// from its rows, so that an abort can roll back with one range deletion.
 func (p *preparing) inPlace(t *transaction) *stored.Load {
 	x, list := p.x, p.b.Part.Effects
 	if len(list) == 0 {
@@ -74,9 +77,11 @@ func (p *preparing) inPlace(t *transaction) *stored.Load {
 	return &t.Loads[len(t.Loads)-1]
 }
 
-// writeLoaded writes new objects of a load in their places. Their table has neither groups nor local indexes.
+// writeBulkLoadInPlace writes the new objects of a bulk load under their final keys. Their table has neither
+// placement groups nor local indexes.
 //
-// A crash may leave objects of entries that are then applied again (storage.Ingestion). They are hidden, and are written once more.
+// A crash may leave behind objects of log entries that are then applied again (see storage.Ingestion). This is
+// harmless, because the objects are hidden and are simply rewritten.
 func (x *entry) writeLoaded(t *transaction, l *stored.Load, list []command.Effect, loaded []loadedObject) {
 	if t.ingestions == nil {
 		t.ingestions = make(map[command.Span]*storage.Ingestion)
@@ -102,7 +107,8 @@ func (x *entry) writeLoaded(t *transaction, l *stored.Load, list []command.Effec
 	x.resize(l.Start.Table(), size)
 }
 
-// showLoads makes what a transaction has written in place the partition's. The caller stores the transaction.
+// publishBulkLoads makes the rows that a transaction wrote in place visible. The caller must save the transaction
+// record.
 func (x *entry) showLoads(t *transaction) {
 	if len(t.Loads) == 0 {
 		return
@@ -114,7 +120,8 @@ func (x *entry) showLoads(t *transaction) {
 	x.m.Cache.Unseen()
 }
 
-// dropLoads removes what a transaction has written in place. The caller stores or drops the transaction.
+// dropBulkLoads deletes the rows that a transaction wrote in place. The caller must save or drop the transaction
+// record.
 func (x *entry) dropLoads(t *transaction) {
 	if len(t.Loads) == 0 {
 		return
@@ -126,7 +133,7 @@ func (x *entry) dropLoads(t *transaction) {
 		x.resize(l.Start.Table(), stored.Size{}.Minus(l.Size))
 	}
 	x.endLoads(t)
-	x.m.Cache.Pause() // a reader who did not know yet what was hidden may have put some in
+	x.m.Cache.Pause() // a reader that did not yet know the hidden spans may have cached some rows
 }
 
 func (x *entry) endLoads(t *transaction) {
@@ -136,7 +143,7 @@ func (x *entry) endLoads(t *transaction) {
 	x.hiddenChanged()
 }
 
-// inPlace reports whether the objects of a command will be written in place, as those before them were.
+// writesInPlace reports whether the command continues a bulk load that is being written in place.
 func (l *transactions) inPlace(b *command.Prepare) bool {
 	if len(b.Loaded) == 0 || len(b.Part.Effects) == 0 {
 		return false
@@ -149,21 +156,22 @@ func (l *transactions) inPlace(b *command.Prepare) bool {
 	})
 }
 
-// loadedObject is what the partition knows of an object of a load.
+// bulkLoadObject holds the ownership information for one object of a bulk load.
 type loadedObject struct {
 	version object.LocationVersion
-	vacant  bool // its id is remembered as that
+	vacant  bool // the id has a vacant marker
 }
 
 func (x *entry) loadedRecord(e *command.Effect, o loadedObject) objects.Record {
 	return objects.Record{Version: o.version, Revision: object.NewRevision(x.m.partition, x.index, true), Row: e.Row}
 }
 
-// created looks the objects of a load up. The vote is nil where all are the partition's, and none exists.
+// checkBulkLoadObjects looks up the objects of a bulk load. It returns a nil vote if the partition owns all the ids
+// and none of the objects exists.
 func (p *preparing) created() ([]loadedObject, *command.Vote, error) {
 	x, part := p.x, &p.b.Part
 	if len(part.Ranges)+len(part.Writes) > 0 {
-		return nil, malformedPrepare("a load does more than create"), nil
+		return nil, malformedPrepare("bulk load contains ranges or writes"), nil
 	}
 	loaded := make([]loadedObject, len(part.Effects))
 	var t *schema.Table
@@ -172,7 +180,7 @@ func (p *preparing) created() ([]loadedObject, *command.Vote, error) {
 	for i := range part.Effects {
 		e := &part.Effects[i]
 		if e.Kind != command.EffectPut || !slices.ContainsFunc(p.b.Loaded, func(s command.Span) bool { return s.Has(e.ID) }) {
-			return nil, malformedPrepare("effect of a load"), nil
+			return nil, malformedPrepare("invalid effect in a bulk load"), nil
 		}
 		if len(e.Row) > command.MaxRowBytes {
 			return nil, &command.Vote{Err: command.RowTooBig(len(e.Row))}, nil
@@ -202,15 +210,15 @@ func (p *preparing) created() ([]loadedObject, *command.Vote, error) {
 	return loaded, nil, nil
 }
 
-// withoutMarkers is an entry, for the ids of a table that is known to have no markers.
+// markerlessSource wraps an apply context to skip marker lookups for a table that is known to have no markers.
 type withoutMarkers struct{ *entry }
 
-// Marker is of schema.Source.
+// Marker implements schema.MarkerSource.
 func (withoutMarkers) Marker(object.ID) (stored.Marker, bool, error) {
 	return stored.Marker{}, false, nil
 }
 
-// exists reports whether an object is there. It makes no cell for it.
+// exists reports whether an object exists, without adding it to the write buffer.
 func (x *entry) exists(id object.ID) (bool, error) {
 	if x.m.hidden.Has(id) || x.m.sizes.of[id.Table()].Objects == 0 {
 		return false, nil

@@ -10,13 +10,13 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// enqueue has a command wait, under the lock that it met.
+// enqueue adds a command that conflicts with a lock to the lock queue.
 func (x *entry) enqueue(c *command.Command, raw []byte) (any, error) {
 	l := &x.m.locks
 	if !l.Room(c.Body, len(raw)) {
 		return refuse(c.Body, command.Busy), nil
 	}
-	// What the command refers to is valid in this call only.
+	// The command references memory that is valid only during this call, so decode a copy.
 	kept, err := command.DecodeCommand(slices.Clone(raw))
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (x *entry) enqueue(c *command.Command, raw []byte) (any, error) {
 	return x.m.pendings.of(c.ID, kept.Body), nil
 }
 
-// endWait ends the waiting of a command with its outcome.
+// dequeue removes a command from the lock queue and records its outcome.
 func (x *entry) endWait(w *locks.Waiter, outcome any) {
 	x.m.locks.Leave(w)
 	x.key = stored.AppendQueueKey(x.key[:0], w.Ticket)
@@ -41,13 +41,15 @@ func (x *entry) endWait(w *locks.Waiter, outcome any) {
 	x.m.finished = append(x.m.finished, finished{w.ID, outcome})
 }
 
-// finished is a command that waited and was executed, to be told when it is committed.
+// dequeuedResult is the outcome of a command that has left the lock queue. It is delivered after the batch is
+// committed.
 type finished struct {
 	id      object.CommandID
 	outcome any
 }
 
-// sweepQueue executes what may be executed since locks were given up or commands have left the queue.
+// runUnblockedCommands executes the queued commands that can run now that locks were released or other commands
+// have left the queue.
 func (x *entry) sweepQueue() error {
 	for w := x.m.locks.Next(); w != nil; w = x.m.locks.Next() {
 		x.begin()
@@ -62,7 +64,7 @@ func (x *entry) sweepQueue() error {
 	return nil
 }
 
-// refuseWaiting takes the commands of transactions that are aborted out of the queue.
+// rejectWaiting removes the commands of aborted transactions from the lock queue and rejects them.
 func (x *entry) refuseWaiting(aborted func(object.TransactionID) bool) {
 	for _, w := range x.m.locks.Waiters() {
 		if !w.Transaction.IsZero() && aborted(w.Transaction) {
@@ -71,7 +73,7 @@ func (x *entry) refuseWaiting(aborted func(object.TransactionID) bool) {
 	}
 }
 
-// withdraw takes a command out of the queue.
+// cancelCommand removes a command from the lock queue at its sender's request.
 func (x *entry) withdraw(b *command.Withdraw, by object.CommandID) *command.Result {
 	w := x.m.locks.Waiter(b.Command)
 	switch {
@@ -87,17 +89,18 @@ func (x *entry) withdraw(b *command.Withdraw, by object.CommandID) *command.Resu
 	return &command.Result{Affected: 1}
 }
 
-// prevent has a command refused as Withdrawn that has not been executed: it may be on its way.
+// cancelInAdvance ensures that a command that has not been executed, but may still be in flight, is rejected with
+// command.Withdrawn.
 func (x *entry) prevent(id object.CommandID) {
 	if o := &x.m.outcomes; o.Awaits(id) && !o.Has(id) {
 		o.Answer(id, x.encoded(&command.Result{Refusal: &command.Refusal{Reason: command.Withdrawn}}))
 	}
 }
 
-// loadWaiter takes a command of the queue that is stored, in order.
+// loadWaiter restores one stored command to the lock queue. It must be called in queue order.
 func (m *Machine) loadWaiter(key, value []byte) error {
 	if len(key) != 12 {
-		return stored.Corrupt("key of the queue")
+		return stored.Corrupt("lock queue key")
 	}
 	c, err := command.DecodeCommand(slices.Clone(value))
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// installTable keeps a descriptor that is newer than what is there.
+// installTable stores a table descriptor if it is newer than the current one.
 func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	desc := b.Table
 	live := x.m.live
@@ -34,7 +34,7 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	if old := live.Tables[desc.ID]; old != nil {
 		indexes.Keep(x.batch, old, t)
 		if p := &old.Desc.Placement; old.Desc.Grouped() && (p.Group != desc.Placement.Group || p.Static != desc.Placement.Static) {
-			x.m.Cache.Pause() // its tails would not be told of writes
+			x.m.Cache.Pause() // writes would no longer update the table's cached tails
 		}
 	}
 	x.m.changeTables().SetTable(desc.ID, t)
@@ -43,8 +43,8 @@ func (x *entry) installTable(b *command.InstallTable) (*command.Result, error) {
 	return &command.Result{}, nil
 }
 
-// dropTable removes a table and what belongs to it, whatever its size, by a few
-// range deletions. What moves have outgoing of it goes with the moves.
+// dropTable deletes a table and its data with a few range deletions, regardless of its size. The table's rows in
+// outgoing markers are deleted later, together with their moves.
 func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	live := x.m.live
 	if live.Dropped.Has(b.Table) {
@@ -80,7 +80,7 @@ func (x *entry) dropTable(b *command.DropTable) (*command.Result, error) {
 	return &command.Result{Affected: size.Objects}, nil
 }
 
-// installSlots takes over a newer set of slots.
+// installSlots replaces the partition's set of hash slots if the new set has a higher version.
 func (x *entry) installSlots(b *command.InstallSlots) (*command.Result, error) {
 	if b.Version <= x.m.live.Slots.Version {
 		return &command.Result{}, nil
@@ -93,7 +93,7 @@ func (x *entry) installSlots(b *command.InstallSlots) (*command.Result, error) {
 	return &command.Result{}, nil
 }
 
-// raiseFloor forgets what lies below the new floor.
+// raiseFloor raises the version floor and deletes the move records and expired markers below it.
 func (x *entry) raiseFloor(b *command.RaiseFloor) (*command.Result, error) {
 	if b.Floor > x.m.live.Floor {
 		x.batch.Set([]byte{stored.PrefixFloor}, binary.BigEndian.AppendUint64(nil, uint64(b.Floor)))

@@ -5,12 +5,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// sizes holds the size of each table, with what the entry under execution has
-// changed. It belongs to the goroutine that applies.
+// tableSizes holds the size of each table, including the changes of the log entry that is being applied. It is
+// owned by the apply goroutine.
 type sizes struct {
 	of      map[object.TableID]stored.Size
-	touched map[object.TableID]uint64 // the last entry before that has touched it
-	changed []object.TableID          // by the entry, in the order of the first change
+	touched map[object.TableID]uint64 // index of the last finished log entry that changed the table
+	changed []object.TableID          // tables changed by the current entry, in order of first change
 	isDirty map[object.TableID]bool
 }
 
@@ -32,8 +32,8 @@ func (s *sizes) touch(t object.TableID) {
 	}
 }
 
-// lastTouched returns the last entry that has touched a table, that under execution
-// included; 0 where there was none.
+// lastTouched returns the index of the last log entry that changed a table, or 0 if none did. It returns the
+// maximum uint64 if the current entry has changed the table.
 func (s *sizes) lastTouched(t object.TableID) uint64 {
 	if s.isDirty[t] {
 		return 1<<64 - 1
@@ -41,7 +41,7 @@ func (s *sizes) lastTouched(t object.TableID) uint64 {
 	return s.touched[t]
 }
 
-// newest returns the last entry before that has touched any table.
+// newest returns the index of the last finished log entry that changed any table.
 func (s *sizes) newest() uint64 {
 	var newest uint64
 	for _, index := range s.touched {

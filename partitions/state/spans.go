@@ -8,14 +8,14 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Scan is of writes.Store. Cells have to be flushed before; the rows of those
-// that are changed belong to the iterator until they are replaced, so that only drop
-// can take them back.
+// Scan implements writes.Store. The write buffer must have been flushed. The old rows of changed objects point into
+// the iterator's memory, so the changes can be rolled back only with discardBuffer, not with undo.
 func (x *entry) Scan(s command.Span, each func(*writes.Cell, int) (bool, error)) error {
 	return x.scanStored(x.batch.NewIterator, s, x.m.hidden, false, each)
 }
 
-// scanInPieces is Scan of all that is stored, for who writes much elsewhere; see storage.Batch.NewScan.
+// scanInPieces is like Scan but includes hidden objects. It is meant for callers that write heavily to other keys
+// during the scan; see storage.Batch.NewScan.
 func (x *entry) scanInPieces(s command.Span, each func(*writes.Cell, int) (bool, error)) error {
 	var rest []byte
 	open := func(lower, upper []byte) (it *storage.Iterator, err error) {
@@ -33,7 +33,7 @@ func (x *entry) scanInPieces(s command.Span, each func(*writes.Cell, int) (bool,
 	}
 }
 
-// scanStored is Scan of all objects but some, from the last one on where reverse is set.
+// scanStored calls each for the stored objects in s that are not in hidden. It scans backwards if reverse is true.
 func (x *entry) scanStored(open func(lower, upper []byte) (*storage.Iterator, error), s command.Span, hidden objects.Hidden, reverse bool,
 	each func(*writes.Cell, int) (bool, error)) (err error) {
 	it, err := open(objects.AppendKey(nil, s.Start), objects.AppendKey(nil, s.End))

@@ -11,26 +11,26 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// staging is the writes.Store that a Prepare is executed on: what the partition has, with
-// what the transaction has staged before, and with what the Prepare does. Nothing is
-// written before it is known to be a yes.
+// stagingBuffer is the writes.Store on which a Prepare is executed. It layers the Prepare's changes over the
+// transaction's earlier staged effects and the partition's state. Nothing is written until the vote is known to be
+// yes.
 type staging struct {
 	x       *entry
-	t       *transaction // nil: it has staged nothing before
+	t       *transaction // nil if the transaction has staged nothing before
 	command uint64
 	cells   map[object.ID]*stagedCell
 	changed []*stagedCell
-	walking *stagedCell // the cell that a scan is at, where it is not in cells yet
+	walking *stagedCell // the scan's current object, if it is not buffered yet
 }
 
-// stagedCell is an object that a Prepare has looked at.
+// stagingObject is an object that a Prepare has read or written.
 type stagedCell struct {
 	writes.Cell
-	base   object.Revision // of what is there, without the transaction; 0: nothing
-	again  bool            // the transaction has staged a change of it before
+	base   object.Revision // revision outside the transaction; 0 if the object does not exist
+	again  bool            // the transaction has already staged a change to this object
 	unmark bool
 	vacant bool
-	marked object.LocationVersion // of vacant
+	marked object.LocationVersion // version of the vacant marker
 }
 
 var _ writes.Store = (*staging)(nil)
@@ -43,7 +43,7 @@ func (g *staging) reset(x *entry, t *transaction) {
 	g.x, g.t, g.command, g.changed = x, t, 0, g.changed[:0]
 }
 
-// cell returns the cell of an object.
+// lookup returns the buffered object for id, reading it on first use.
 func (g *staging) cell(id object.ID) (*stagedCell, error) {
 	if c := g.cells[id]; c != nil {
 		return c, nil
@@ -67,7 +67,7 @@ func (g *staging) cell(id object.ID) (*stagedCell, error) {
 	return c, nil
 }
 
-// restore takes over what was staged before.
+// restore initializes the object from an effect that the transaction staged earlier.
 func (c *stagedCell) restore(e *stored.Effect) {
 	c.again, c.Present, c.Record = true, e.Present, e.Record
 	c.unmark, c.vacant, c.marked = e.Unmark, e.Vacant, 0
@@ -76,7 +76,7 @@ func (c *stagedCell) restore(e *stored.Effect) {
 	}
 }
 
-// effect is what is to be staged for the cell.
+// effect returns the effect to stage for the object.
 func (c *stagedCell) effect(revision object.Revision) stored.Effect {
 	e := stored.Effect{Present: c.Present, Unmark: c.unmark, Vacant: c.vacant}
 	if c.Present {
@@ -87,7 +87,7 @@ func (c *stagedCell) effect(revision object.Revision) stored.Effect {
 	return e
 }
 
-// Object is of writes.Store.
+// Object implements writes.Store.
 func (g *staging) Object(id object.ID) (*writes.Cell, error) {
 	c, err := g.cell(id)
 	if err != nil {
@@ -96,7 +96,7 @@ func (g *staging) Object(id object.ID) (*writes.Cell, error) {
 	return &c.Cell, nil
 }
 
-// Load is of writes.Store. What a transaction has staged is there as a whole.
+// Load implements writes.Store. Rows that the transaction has staged are always complete.
 func (g *staging) Load(c *writes.Cell) error {
 	if c.Record.More == 0 {
 		return nil
@@ -111,16 +111,16 @@ func (g *staging) Load(c *writes.Cell) error {
 	return err
 }
 
-// Clone is of writes.Store. What is staged is copied before the entry ends.
+// Clone implements writes.Store. Staged rows are copied again before the log entry ends.
 func (g *staging) Clone(row []byte) []byte { return g.x.Clone(row) }
 
-// Reserve is of writes.Store, as that of an entry.
+// Reserve implements writes.Store. It does nothing, like applyContext.Reserve.
 func (g *staging) Reserve(int) error { return nil }
 
-// Put is of writes.Store.
+// Put implements writes.Store.
 func (g *staging) Put(c *writes.Cell, r objects.Record) { g.change(c, true, r) }
 
-// Remove is of writes.Store.
+// Remove implements writes.Store.
 func (g *staging) Remove(c *writes.Cell) {
 	if c.Present {
 		g.change(c, false, objects.Record{})
@@ -140,7 +140,7 @@ func (g *staging) change(c *writes.Cell, present bool, r objects.Record) {
 	s.Present, s.Record, s.Cell.Command = present, r, g.command
 }
 
-// Mark is of writes.Store. Only a deletion marks: its id is vacant.
+// Mark implements writes.Store. Only deletions set markers here, so the marker is always a vacant one.
 func (g *staging) Mark(id object.ID, m stored.Marker) error {
 	c, err := g.cell(id)
 	if err != nil {
@@ -150,7 +150,7 @@ func (g *staging) Mark(id object.ID, m stored.Marker) error {
 	return nil
 }
 
-// Unmark is of writes.Store.
+// Unmark implements writes.Store.
 func (g *staging) Unmark(id object.ID) error {
 	c, err := g.cell(id)
 	if err != nil {
@@ -160,7 +160,7 @@ func (g *staging) Unmark(id object.ID) error {
 	return nil
 }
 
-// Marker is of schema.Source.
+// Marker implements schema.MarkerSource.
 func (g *staging) Marker(id object.ID) (stored.Marker, bool, error) {
 	if c := g.cells[id]; c != nil && (c.vacant || c.unmark) {
 		return stored.Marker{Kind: stored.Vacant, Version: c.marked}, c.vacant, nil
@@ -168,12 +168,12 @@ func (g *staging) Marker(id object.ID) (stored.Marker, bool, error) {
 	return g.x.Marker(id)
 }
 
-// Arrived is of schema.Source.
+// Arrived implements schema.MarkerSource.
 func (g *staging) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	return g.x.Arrived(move, id)
 }
 
-// Scan is of writes.Store. The entry's cells have to be flushed before.
+// Scan implements writes.Store. The apply context's write buffer must have been flushed.
 func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error)) (err error) {
 	var include []object.TransactionID
 	if g.t != nil && g.t.Staged > 0 {
@@ -210,7 +210,7 @@ func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error
 			return nil
 		}
 		if len(own) > 0 && own[0].ID == id {
-			continue // it is of this Prepare: visited before what comes next
+			continue // changed by this Prepare, so the next iteration visits that version
 		}
 		if more, err := g.visit(id, w.Record, each); err != nil || !more {
 			return err
@@ -218,7 +218,7 @@ func (g *staging) Scan(s command.Span, each func(*writes.Cell, int) (bool, error
 	}
 }
 
-// changedIn returns what the Prepare has changed in a span, ascending.
+// changedIn returns the objects in s that the Prepare has changed, sorted by id.
 func (g *staging) changedIn(s command.Span) []*stagedCell {
 	var own []*stagedCell
 	for _, c := range g.changed {
@@ -237,7 +237,7 @@ func visitOwn(c *stagedCell, each func(*writes.Cell, int) (bool, error)) (bool, 
 	return each(&c.Cell, len(c.ID)+len(c.Record.Row))
 }
 
-// visit shows an object that the Prepare has not changed.
+// visit calls each for a scanned object that the Prepare has not changed.
 func (g *staging) visit(id object.ID, r objects.Record, each func(*writes.Cell, int) (bool, error)) (bool, error) {
 	c := g.cells[id]
 	if c == nil {

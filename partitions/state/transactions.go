@@ -12,36 +12,36 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// transactions are those that hold locks here, or are committed and not forgotten. They are derived from what is
-// stored. The goroutine that applies owns them: it changes them under mu, for those who list them, and reads them
-// without.
+// transactionTable holds the transactions that have locks here or are committed but not yet forgotten. It is
+// rebuilt from the store on startup. The apply goroutine owns it and reads it without locking, but modifies it
+// under mu so that other goroutines can list it.
 type transactions struct {
 	mu          sync.Mutex
 	byID        map[object.TransactionID]*transaction
 	forgotten   []*transaction
-	effectBytes int // of the effects that are kept in memory
-	keptBytes   int // bounds them
+	effectBytes int // total size of the effects cached in memory
+	keptBytes   int // limit for effectBytes
 }
 
-// transaction is one that holds locks here, or is committed and not forgotten.
+// transaction is the in-memory state of a transaction that has locks here or is committed but not yet forgotten.
 type transaction struct {
 	stored.Transaction
 	held locks.Holder
-	// effects are all that is staged, ascending; of a large transaction they are in the
-	// store only.
+	// effects caches all staged effects, sorted by id. If large is true, the effects exist only in the store.
 	effects []stagedEffect
 	large   bool
-	// replaces says that some of them may be of objects that are there.
+	// overwrites is true if some staged effects may apply to existing objects.
 	replaces bool
-	// next is where those in the store begin that are not carried out yet: what comes before is deleted,
-	// and would have to be passed over each time. nil: not known.
+	// next is the store key at which the unapplied effects start, or nil if it is unknown. Seeking to it avoids
+	// skipping the tombstones of applied effects each time.
 	next []byte
-	// greatest is the greatest id that it has staged, unless it was loaded from the store: what is behind that is not looked for.
+	// maxStagedID is the greatest staged id, so lookups of greater ids can be skipped. It is not valid if the
+	// transaction was restored from the store.
 	greatest object.ID
 	loaded   bool
-	// weight is the greatest weightOf what it has staged since the replica was opened.
+	// weight is the largest costMultiplier among the objects staged since the replica was opened.
 	weight int
-	// ingestions write its loads, by their spans.
+	// ingestions holds the file ingestion for each of the transaction's in-place bulk loads, keyed by span.
 	ingestions map[command.Span]*storage.Ingestion
 }
 
@@ -50,24 +50,22 @@ type stagedEffect struct {
 	stored.Effect
 }
 
-// What a transaction stages is kept in memory beside the store up to keptEffects and
-// keptEffectBytes, and for all together up to Limits.StagedBytes. Nothing depends on it
-// but time.
+// A transaction's staged effects are also cached in memory, up to maxCachedEffects and maxCachedEffectBytes.
+// Limits.StagedBytes caps the total for all transactions. The cache affects only performance.
 const (
 	keptEffects     = 128
 	keptEffectBytes = command.MaxRowBytes
 )
 
-// inlineLocks bounds the locks that are stored with the transaction itself.
+// maxInlineLockBytes limits the encoded locks that are stored inside the transaction record.
 const inlineLocks = 1 << 10
 
-// open reports whether it is not committed.
+// uncommitted reports whether t is in any state other than committed.
 func (t *transaction) open() bool { return t.State != command.TransactionCommitted }
 
 func byEffectID(e stagedEffect, id object.ID) int { return strings.Compare(string(e.id), string(id)) }
 
-// effect looks up what the transaction has staged for an object. The row must not be
-// changed.
+// effect returns the effect that the transaction has staged for an object. The caller must not modify the row.
 func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, found bool, err error) {
 	if t == nil || t.Staged == 0 || id > t.greatest && !t.loaded {
 		return e, false, nil
@@ -87,8 +85,8 @@ func (t *transaction) effect(r storage.Reader, id object.ID) (e stored.Effect, f
 	return e, err == nil, err
 }
 
-// stage writes what the commit of a transaction will do to an object. again says that it
-// replaces what the transaction has staged before.
+// stage stores the effect that committing t will have on an object. again is true if it replaces an effect that t
+// staged earlier.
 func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool) {
 	x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), id...)
 	x.value = stored.AppendEffectHead(x.value[:0], &e)
@@ -104,7 +102,8 @@ func (x *entry) stage(t *transaction, id object.ID, e stored.Effect, again bool)
 	l.keep(t, id, e)
 }
 
-// keep keeps an effect in memory, if there is room.
+// cacheEffect caches an effect in memory. If that would exceed a limit, it evicts all of t's effects and marks t as
+// large.
 func (l *transactions) keep(t *transaction, id object.ID, e stored.Effect) {
 	if t.large {
 		return
@@ -115,7 +114,7 @@ func (l *transactions) keep(t *transaction, id object.ID, e stored.Effect) {
 		t.large = true
 		return
 	}
-	if len(e.Record.Row) < storage.LargeValue { // a large one has memory of its own
+	if len(e.Record.Row) < storage.LargeValue { // a large row already has its own allocation
 		e.Record.Row = slices.Clone(e.Record.Row)
 	}
 	if found {
@@ -127,7 +126,7 @@ func (l *transactions) keep(t *transaction, id object.ID, e stored.Effect) {
 	t.effects = slices.Insert(t.effects, i, stagedEffect{id, e})
 }
 
-// letGo forgets what is kept in memory of a transaction's effects.
+// evictEffects drops a transaction's cached effects from memory.
 func (l *transactions) letGo(t *transaction) {
 	for i := range t.effects {
 		l.effectBytes -= len(t.effects[i].Record.Row)
@@ -135,7 +134,7 @@ func (l *transactions) letGo(t *transaction) {
 	t.effects = nil
 }
 
-// store writes the record of a transaction.
+// saveTransaction writes a transaction's record to the batch.
 func (x *entry) store(t *transaction) {
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixTransactions, t.ID)
 	x.value = stored.AppendTransaction(x.value[:0], &t.Transaction)
@@ -143,14 +142,14 @@ func (x *entry) store(t *transaction) {
 	x.m.underwayChanged = true
 }
 
-// become brings a transaction to a state, in which it relies on no locks yet.
+// setTransactionState moves t to state s and clears the row locks that it depended on.
 func (x *entry) become(t *transaction, s command.TransactionState) {
 	x.m.transactions.mu.Lock()
 	defer x.m.transactions.mu.Unlock()
 	t.State, t.Since, t.Relied = s, x.index, nil
 }
 
-// open returns the transaction of an id, made if there is none.
+// openTransaction returns the transaction with the given id, creating it in state s if necessary.
 func (x *entry) openTransaction(id object.TransactionID, s command.TransactionState) *transaction {
 	l := &x.m.transactions
 	if t := l.byID[id]; t != nil {
@@ -168,8 +167,7 @@ func newTransaction(record stored.Transaction) *transaction {
 	return &transaction{Transaction: record, held: locks.Holder{Transaction: record.ID}}
 }
 
-// acquire gives a transaction what is in a footprint, and notes it in the store. The
-// caller stores the transaction.
+// acquire grants t the locks in f and records them in the store. The caller must save the transaction record.
 func (x *entry) acquire(t *transaction, f *locks.Footprint) {
 	x.fresh.Reset()
 	first := t.held.Count() == 0 && t.Chunks == 0
@@ -190,8 +188,8 @@ func (x *entry) acquire(t *transaction, f *locks.Footprint) {
 	t.Chunks++
 }
 
-// release gives up all that a transaction holds, also in the store; the caller stores or
-// drops the transaction.
+// release releases all of t's locks, in memory and in the store. The caller must save or drop the transaction
+// record.
 func (x *entry) release(t *transaction) {
 	l := &x.m.transactions
 	l.mu.Lock()
@@ -200,8 +198,8 @@ func (x *entry) release(t *transaction) {
 	x.released(t)
 }
 
-// releaseSome gives up what a transaction holds that is carried out, or aborted: as many objects as there is room
-// for. It reports whether something is left; the caller stores the transaction.
+// releaseSome releases up to *room object locks of a transaction that is fully applied or aborted. It reports
+// whether locks remain. The caller must save the transaction record.
 func (x *entry) releaseSome(t *transaction, room *int) (left bool) {
 	l := &x.m.transactions
 	l.mu.Lock()
@@ -215,13 +213,13 @@ func (x *entry) releaseSome(t *transaction, room *int) (left bool) {
 	return false
 }
 
-// released removes from the store what a transaction held.
+// deleteStoredLocks removes all of t's locks from the store.
 func (x *entry) released(t *transaction) {
 	t.Locks, t.Released = nil, 0
 	x.dropChunks(t)
 }
 
-// dropChunks removes the locks that are not stored with the transaction itself.
+// deleteLockChunks deletes the lock records that are stored separately from the transaction record.
 func (x *entry) dropChunks(t *transaction) {
 	if t.Chunks > 0 {
 		lower := stored.AppendTransactionKey(nil, stored.PrefixLocks, t.ID)
@@ -230,7 +228,7 @@ func (x *entry) dropChunks(t *transaction) {
 	}
 }
 
-// dropStaged removes what a transaction has staged.
+// dropStaged deletes a transaction's staged effects and in-place bulk loads.
 func (x *entry) dropStaged(t *transaction) {
 	x.dropLoads(t)
 	if t.large {
@@ -248,7 +246,7 @@ func (x *entry) dropStaged(t *transaction) {
 	t.Staged, t.Bytes, t.large = 0, 0, false
 }
 
-// dropTransaction forgets a transaction altogether.
+// dropTransaction deletes a transaction's record, locks and staged effects.
 func (x *entry) dropTransaction(t *transaction) {
 	x.dropStaged(t)
 	x.release(t)
@@ -261,7 +259,8 @@ func (x *entry) dropTransaction(t *transaction) {
 	delete(l.byID, t.ID)
 }
 
-// loadLocks fills what is derived of transactions that are stored.
+// loadLocks rebuilds the transaction table, the lock table, the lock queue and the set of aborted transactions from
+// the store.
 func (m *Machine) loadLocks(r storage.Reader) error {
 	l := &m.transactions
 	l.mu.Lock()
@@ -320,7 +319,7 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	})
 }
 
-// loadHolds gives a transaction what a record of locks says.
+// loadHolds grants t the locks in the encoded lock record b.
 func (m *Machine) loadHolds(t *transaction, b []byte) error {
 	held, err := stored.DecodeLocks(b)
 	if err == nil {

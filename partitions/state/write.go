@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// write executes a Write, all or none. The returned error is a failure of storage;
-// what fails as a statement fails is in the result.
+// write executes a Write atomically. The returned error is a storage failure. Statement errors are reported in the
+// result.
 func (x *entry) write(w *command.Write) (*command.Result, error) {
 	o := &x.writing
 	refusal, failure := o.Begin(w, x, x.m.live, x.m.Programs, &x.m.worker)
@@ -46,7 +46,8 @@ func (x *entry) write(w *command.Write) (*command.Result, error) {
 	return &command.Result{Err: compute.AsError(err)}, nil
 }
 
-// refusesHome refuses a Write over spans that asks for their home.
+// checkHomePartition rejects a Write over spans that has Home set, unless all objects of the spans are in this
+// partition.
 func (x *entry) refusesHome(w *command.Write, t *schema.Table) (*command.Refusal, error) {
 	if !w.Home || len(w.Spans) == 0 {
 		return nil, nil

@@ -1,13 +1,13 @@
 package ast
 
-// Comment is COMMENT ON.
+// Comment is a COMMENT ON statement.
 type Comment struct {
 	Pos
-	// On says what it is about, in lower case: "table", "column", "materialized view".
+	// On is the kind of object, in lower case: "table", "column", "materialized view" and so on.
 	On   string
-	Name TableName // of the object; of a column, constraint, policy or trigger, its table
-	Part Ident     // the column, constraint, policy or trigger
-	Text string    // empty: none (NULL)
+	Name TableName // the object, or the table that contains Part
+	Part Ident     // the name of the column, constraint, policy or trigger
+	Text string    // empty for IS NULL, which removes the comment
 }
 
 func (*Comment) statement() {}

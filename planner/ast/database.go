@@ -1,12 +1,12 @@
 package ast
 
-// CreateDatabase is CREATE DATABASE <name> [[WITH] <option> ...]. Options that ssmr cannot heed are refused
-// where they are read.
+// CreateDatabase is CREATE DATABASE <name> [[WITH] <option> ...]. The parser rejects options that ssmr cannot
+// honor.
 type CreateDatabase struct {
 	Pos
 	Name  Ident
-	Owner *RoleName // nil: who executes it
-	Empty bool      // TEMPLATE template0
+	Owner *RoleName // nil means the current role
+	Empty bool      // TEMPLATE template0 was specified
 }
 
 // AlterDatabase is ALTER DATABASE <name> OWNER TO <role>, or RENAME TO <name>.
@@ -15,7 +15,8 @@ type AlterDatabase struct {
 	Name   Ident
 	Owner  RoleName
 	Rename *Ident
-	// Unchanged says that it gives options the values that all databases have (CONNECTION LIMIT -1).
+	// Unchanged is true if the statement only sets options to the values that every database has, such as
+	// CONNECTION LIMIT -1.
 	Unchanged bool
 }
 

@@ -1,41 +1,40 @@
 package ast
 
-// Do is DO: a block of PL/pgSQL without variables and loops, so that it ends after as many statements as
-// it has.
+// Do is a DO statement. Its PL/pgSQL block has no variables or loops, so each statement in it runs at most once.
 type Do struct {
 	Pos
 	Body Block
 }
 
-// Block is BEGIN ... [EXCEPTION WHEN ...] END.
+// Block is a PL/pgSQL block: BEGIN ... [EXCEPTION WHEN ...] END.
 type Block struct {
 	Steps    []BlockStep
 	Handlers []Handler
 }
 
-// BlockStep is one statement of a block: what is set says which.
+// BlockStep is one statement in a Block. The field that is set determines the kind of statement.
 type BlockStep struct {
-	SQL      string   // as it is written
-	Block    *Block   // within this one
+	SQL      string   // the source text of an SQL statement
+	Block    *Block   // a nested block
 	Branches []Branch // IF ... ELSIF ... ELSE
 	Raise    *Raise
 }
 
-// Branch is what an IF does where its condition is true. ELSE has none.
+// Branch is one IF, ELSIF or ELSE branch of a PL/pgSQL IF statement.
 type Branch struct {
-	Condition string // a query of one value; empty: always
+	Condition string // a query that returns one value; empty for ELSE
 	Steps     []BlockStep
 }
 
-// Raise is RAISE with constant texts.
+// Raise is a PL/pgSQL RAISE statement whose arguments are constant strings.
 type Raise struct {
 	Severity                    string // ERROR, WARNING, NOTICE, ...
 	Code, Message, Detail, Hint string
 }
 
-// Handler is what WHEN ... THEN does after errors of some SQLSTATEs.
+// Handler is an exception handler, WHEN ... THEN ..., for a list of SQLSTATEs.
 type Handler struct {
-	Codes []string // "": any
+	Codes []string // an empty code matches any error
 	Steps []BlockStep
 }
 

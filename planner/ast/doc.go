@@ -1,24 +1,22 @@
-// Package ast is the tree of a statement as PostgreSQL's grammar reads it.
+// Package ast defines the syntax tree of an SQL statement, following PostgreSQL's grammar.
 //
-// package dialect makes it from text, package bind gives it meaning. Nothing in
-// it refers to the parser that the text went through, and nothing in it has been
-// looked up: names are names, operators are their spelling, literals are text.
+// Package dialect builds the tree from text, and package bind resolves its names and types. The tree does not
+// depend on the underlying parser, and nothing in it is resolved: names, operators and literals are all plain
+// strings.
 //
-// What a reader of the tree can rely on:
+// Users of the tree can rely on the following:
 //
-//   - Every node has a position: the character in the statement's text, counted
-//     from 1, where PostgreSQL's errors about that node point. For an operator
-//     that is the operator, for a call the function's name, for a cast the "::",
-//     the CAST or the type name in front of the string, for everything else its
-//     first character.
-//   - Names are folded to lower case unless they were quoted, and cut to 63 bytes.
-//   - Type names that the standard spells in words have PostgreSQL's internal
-//     name ("int4", "varchar", "timestamptz"); others are as written.
-//   - Parentheses are gone; the shape of the tree says what they said.
-//   - Syntax that PostgreSQL's grammar turns into function calls is Call with the
-//     name that PostgreSQL gives it (x AT TIME ZONE z is timezone(z, x)).
+//   - Every node has a position: the 1-based character offset in the statement text at which PostgreSQL's errors
+//     about that node point. For an operator expression this is the operator, and for a call it is the function
+//     name. For a cast it is the "::", the CAST keyword or the type name before the string. For any other node it
+//     is the first character.
+//   - Names are folded to lower case unless quoted, and truncated to 63 bytes.
+//   - Types that the SQL standard spells with keywords have PostgreSQL's internal names ("int4", "varchar",
+//     "timestamptz"). Other type names are as written.
+//   - Parentheses have no nodes. The structure of the tree reflects them.
+//   - Syntax that PostgreSQL's grammar turns into a function call becomes a Call with PostgreSQL's function name.
+//     For example, x AT TIME ZONE z becomes timezone(z, x).
 //
-// Optional parts are nil, empty or zero. A tree is not changed after it was
-// made and may be shared; it holds no reference to the statement's text beyond
-// the strings in it.
+// Omitted clauses are nil, empty or zero. A tree is immutable once built and may be shared. Apart from the strings
+// that it contains, it holds no reference to the statement text.
 package ast

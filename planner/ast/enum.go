@@ -1,6 +1,6 @@
 package ast
 
-// word returns the word of an enumeration's value.
+// enumName returns words[e], or "?" if e is out of range.
 func word[E ~uint8](e E, words ...string) string {
 	if int(e) < len(words) {
 		return words[e]
@@ -8,117 +8,117 @@ func word[E ~uint8](e E, words ...string) string {
 	return "?"
 }
 
-// String returns SQL's words for it.
+// String returns the name of the literal kind.
 func (e LiteralKind) String() string {
 	return word(e, "null", "bool", "integer", "numeric", "string", "bits", "hex bits")
 }
 
-// String returns SQL's words for it.
+// String returns the truth value's SQL keyword in lower case.
 func (e Truth) String() string {
 	return word(e, "true", "false", "unknown")
 }
 
-// String returns SQL's words for it.
+// String returns the pattern operator's SQL keyword in lower case.
 func (e LikeKind) String() string {
 	return word(e, "like", "ilike", "similar")
 }
 
-// String returns SQL's words for it.
+// String returns the name of the grouping set kind.
 func (e GroupingKind) String() string {
 	return word(e, "empty", "rollup", "cube", "sets")
 }
 
-// String returns SQL's words for it.
+// String returns the set operator's SQL keyword in lower case, or "none".
 func (e SetOp) String() string {
 	return word(e, "none", "union", "intersect", "except")
 }
 
-// String returns SQL's words for it.
+// String returns "first", "last" or "default".
 func (e Nulls) String() string {
 	return word(e, "default", "first", "last")
 }
 
-// String returns SQL's words for it.
+// String returns the keywords that follow FOR, in lower case.
 func (e LockStrength) String() string {
 	return word(e, "key share", "share", "no key update", "update")
 }
 
-// String returns SQL's words for it.
+// String returns "block", "nowait" or "skip locked".
 func (e LockWait) String() string {
 	return word(e, "block", "nowait", "skip locked")
 }
 
-// String returns SQL's words for it.
+// String returns the hint's SQL keywords in lower case, or "default".
 func (e Materialized) String() string {
 	return word(e, "default", "materialized", "not materialized")
 }
 
-// String returns SQL's words for it.
+// String returns the join type's SQL keyword in lower case.
 func (e JoinKind) String() string {
 	return word(e, "inner", "left", "right", "full", "cross")
 }
 
-// String returns SQL's words for it.
+// String returns the frame mode's SQL keyword in lower case, or "none".
 func (e FrameMode) String() string {
 	return word(e, "none", "range", "rows", "groups")
 }
 
-// String returns SQL's words for it.
+// String returns the frame bound's SQL keywords in lower case.
 func (e BoundKind) String() string {
 	return word(e, "unbounded preceding", "preceding", "current row", "following", "unbounded following")
 }
 
-// String returns SQL's words for it.
+// String returns the keywords that follow EXCLUDE in lower case, or "none".
 func (e Exclusion) String() string {
 	return word(e, "none", "current row", "group", "ties")
 }
 
-// String returns SQL's words for it.
+// String returns "system", "user" or "none".
 func (e Overriding) String() string {
 	return word(e, "none", "system", "user")
 }
 
-// String returns SQL's words for it.
+// String returns "permanent", "temporary" or "unlogged".
 func (e Persistence) String() string {
 	return word(e, "permanent", "temporary", "unlogged")
 }
 
-// String returns SQL's words for it.
+// String returns the name of the constraint kind in lower case.
 func (e ConstraintKind) String() string {
 	return word(e, "not null", "null", "default", "check", "primary key", "unique", "foreign key", "identity", "generated", "exclude")
 }
 
-// String returns SQL's words for it.
+// String returns the action's SQL keywords in lower case.
 func (e ColumnChange) String() string {
 	return word(e, "set default", "drop default", "set not null", "drop not null", "type")
 }
 
-// String returns SQL's words for it.
+// String returns "session" or "local".
 func (e SetScope) String() string {
 	return word(e, "session", "local")
 }
 
-// String returns SQL's words for it.
+// String returns the isolation level's SQL name in lower case, or "default".
 func (e Isolation) String() string {
 	return word(e, "default", "read uncommitted", "read committed", "repeatable read", "serializable")
 }
 
-// String returns SQL's words for it.
+// String returns the direction's SQL keyword in lower case.
 func (e FetchDirection) String() string {
 	return word(e, "forward", "backward", "absolute", "relative")
 }
 
-// String returns SQL's words for it.
+// String returns the keyword that follows DISCARD, in lower case.
 func (e DiscardWhat) String() string {
 	return word(e, "all", "plans", "sequences", "temp")
 }
 
-// String returns SQL's words for it.
+// String returns "pin", "no pin" or "default".
 func (e PinClause) String() string {
 	return word(e, "default", "pin", "no pin")
 }
 
-// String returns SQL's words for it.
+// String returns the keywords that follow ON COMMIT, in lower case.
 func (e OnCommit) String() string {
 	return word(e, "preserve rows", "delete rows", "drop")
 }

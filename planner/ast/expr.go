@@ -7,28 +7,28 @@ type LiteralKind uint8
 const (
 	Null    LiteralKind = iota
 	Bool                // Text is "true" or "false"
-	Integer             // Text is decimal digits, maybe behind "-"; of any length
-	Numeric             // Text is a decimal number with a point or an exponent, maybe behind "-"
-	String              // Text is the value; its type is unknown until it meets a use
-	Bits                // Text is the digits behind B: "0101"
-	HexBits             // Text is the digits behind X: "1F"
+	Integer             // Text is any number of decimal digits, optionally preceded by "-"
+	Numeric             // Text has a decimal point or an exponent, and may start with "-"
+	String              // Text is the value; the context determines its type
+	Bits                // Text is the digits of B'0101'
+	HexBits             // Text is the digits of X'1F'
 )
 
-// Literal is a constant. A minus in front of a number belongs to it, as in
-// PostgreSQL: -2147483648 is one literal, and an integer.
+// Literal is a constant. As in PostgreSQL, a leading minus sign is part of a numeric literal, so -2147483648 is a
+// single literal of type integer.
 type Literal struct {
 	Pos
 	Kind LiteralKind
 	Text string
 }
 
-// Param is $n.
+// Param is a parameter reference, $n.
 type Param struct {
 	Pos
-	Number int // from 1
+	Number int // 1-based
 }
 
-// ColumnRef is a name that stands for a column, or * and t.*.
+// ColumnRef is a column reference, or * or t.*.
 type ColumnRef struct {
 	Pos
 	Parts []string // [schema,] [table,] column; without the column if Star
@@ -38,50 +38,50 @@ type ColumnRef struct {
 // Operator is the name of an operator.
 type Operator struct {
 	Pos
-	Schema string // of OPERATOR(schema.op); usually ""
+	Schema string // the schema in OPERATOR(schema.op); usually empty
 	Name   string // "+", "||", "<>" (also for !=), "->>"
 }
 
-// Unary is a prefix operator: + - @ ~ and the like. NOT is Not.
+// Unary is a prefix operator expression, such as -x, @x or ~x. NOT has its own node type, Not.
 type Unary struct {
-	Pos // of the operator
+	Pos // the position of the operator
 	Op  Operator
 	X   Expr
 }
 
-// Binary is an infix operator, comparisons included. AND and OR are And and Or.
+// Binary is an infix operator expression, including comparisons. AND and OR have their own node types.
 type Binary struct {
-	Pos  // of the operator
+	Pos  // the position of the operator
 	Op   Operator
 	L, R Expr
 }
 
-// And is a conjunction of two or more; a AND b AND c is one And.
+// And is a conjunction of two or more operands. a AND b AND c is a single And node.
 type And struct {
 	Pos
 	Args []Expr
 }
 
-// Or is a disjunction of two or more.
+// Or is a disjunction of two or more operands.
 type Or struct {
 	Pos
 	Args []Expr
 }
 
-// Not is a negation.
+// Not is the logical negation NOT x.
 type Not struct {
 	Pos
 	X Expr
 }
 
-// IsNull is x IS [NOT] NULL, also as ISNULL and NOTNULL.
+// IsNull is x IS [NOT] NULL, or the equivalent ISNULL or NOTNULL.
 type IsNull struct {
 	Pos
 	X   Expr
 	Not bool
 }
 
-// Truth is what IsBool asks for.
+// TruthValue is the value that an IsBool tests for.
 type Truth uint8
 
 // The truth values.
@@ -124,34 +124,33 @@ const (
 	SimilarMatch // SIMILAR TO
 )
 
-// Like is x [NOT] LIKE pattern [ESCAPE escape] and its kin.
+// Like is x [NOT] LIKE, ILIKE or SIMILAR TO pattern [ESCAPE escape].
 type Like struct {
 	Pos
 	Kind    LikeKind
 	X       Expr
 	Pattern Expr
-	Escape  Expr // nil: not written, the backslash escapes
+	Escape  Expr // nil if omitted; the escape character is then the backslash
 	Not     bool
 }
 
-// In is x [NOT] IN (list) or x [NOT] IN (query). Where x has several columns it
-// is a Row.
+// In is x [NOT] IN (list) or x [NOT] IN (query). If x has several columns, it is a Row.
 type In struct {
 	Pos
 	X     Expr
-	List  []Expr  // one or more, or
-	Query *Select // a subquery
+	List  []Expr  // one or more values; nil if Query is set
+	Query *Select // the subquery; nil if List is set
 	Not   bool
 }
 
 // AnyAll is x op ANY|SOME|ALL (array or query).
 type AnyAll struct {
-	Pos   // of the operator
+	Pos   // the position of the operator
 	X     Expr
 	Op    Operator // LIKE is "~~", NOT LIKE "!~~", ILIKE "~~*", NOT ILIKE "!~~*"
 	All   bool
-	Array Expr    // an array, or
-	Query *Select // a subquery
+	Array Expr    // the array operand; nil if Query is set
+	Query *Select // the subquery; nil if Array is set
 }
 
 // Exists is EXISTS (query).
@@ -160,7 +159,7 @@ type Exists struct {
 	Query *Select
 }
 
-// Subquery is a query in parentheses that stands for a value.
+// Subquery is a parenthesized query that is used as a value.
 type Subquery struct {
 	Pos
 	Query *Select
@@ -172,7 +171,7 @@ type ArraySubquery struct {
 	Query *Select
 }
 
-// When is a branch of a Case.
+// When is a WHEN ... THEN ... branch of a Case.
 type When struct {
 	Pos
 	Cond, Result Expr
@@ -183,7 +182,7 @@ type Case struct {
 	Pos
 	Operand Expr // nil in a searched CASE
 	Whens   []When
-	Else    Expr // nil: NULL
+	Else    Expr // nil if there is no ELSE, which yields NULL
 }
 
 // Coalesce is COALESCE(...).
@@ -222,70 +221,69 @@ type Collate struct {
 // Call is a call of a function, an aggregate or a window function.
 type Call struct {
 	Pos
-	Schema   string // "" where the name has no such part
+	Schema   string // empty if the name is unqualified
 	Name     string
 	Args     []Expr
-	ArgNames []string // nil, or as long as Args, "" where an argument has no name
+	ArgNames []string // nil or parallel to Args, with "" for positional arguments
 	Star     bool     // f(*)
 	Distinct bool     // f(DISTINCT ...)
 	Variadic bool     // the last argument is VARIADIC
 	OrderBy  []SortItem
-	// WithinGroup says that OrderBy is from WITHIN GROUP (ORDER BY ...).
+	// WithinGroup is true if OrderBy comes from WITHIN GROUP (ORDER BY ...).
 	WithinGroup bool
 	Filter      Expr
-	Over        *Window // nil: no OVER
-	// Special says that the call was not written as name(...) but in a syntax of
-	// its own (EXTRACT, SUBSTRING .. FROM, TRIM, AT TIME ZONE, ...). The function
-	// is PostgreSQL's own one then, whatever the search path.
+	Over        *Window // nil if there is no OVER clause
+	// Special is true if the call was written in special syntax (EXTRACT, SUBSTRING ... FROM, TRIM, AT TIME ZONE
+	// and so on) rather than as name(...). It then always refers to the built-in function, regardless of the search
+	// path.
 	Special bool
 }
 
-// Value is a value that SQL spells as a bare word: current_date, current_time,
-// current_timestamp, localtime, localtimestamp, current_user, current_role,
-// session_user, user, current_catalog, current_schema.
+// Value is an SQL value function that is written as a bare keyword: current_date, current_time, current_timestamp,
+// localtime, localtimestamp, current_user, current_role, session_user, user, current_catalog or current_schema.
 type Value struct {
 	Pos
 	Name      string // lower case
-	Precision int    // of current_timestamp(3) and its kin; -1 where none was written
+	Precision int    // the 3 in current_timestamp(3); -1 if omitted
 }
 
 // Row is ROW(...) or (a, b, ...).
 type Row struct {
 	Pos
 	Args     []Expr
-	Explicit bool // with the word ROW
+	Explicit bool // written with the ROW keyword
 }
 
-// Array is ARRAY[...]. An inner [...] without the word is an Array, too.
+// Array is ARRAY[...]. A nested [...] without the keyword is also an Array.
 type Array struct {
 	Pos
 	Elems []Expr
 }
 
-// Subscript is x[i][lower:upper]...
+// Subscript is an expression followed by subscripts, such as x[i][lower:upper].
 type Subscript struct {
 	Pos
 	X       Expr
 	Indexes []Index
 }
 
-// Index is one of a Subscript's brackets.
+// Index is one bracketed subscript of a Subscript: [i] or [lower:upper].
 type Index struct {
-	At    Expr // of [i]
+	At    Expr // the i in [i]
 	Slice bool
-	Lower Expr // of a slice; nil where it was left out
-	Upper Expr // of a slice; nil where it was left out
+	Lower Expr // the slice's lower bound; nil if omitted
+	Upper Expr // the slice's upper bound; nil if omitted
 }
 
-// Field is (x).name, or (x).* with an empty name.
+// Field is the field selection (x).name, or (x).* if Name is empty.
 type Field struct {
 	Pos
 	X    Expr
 	Name string
 }
 
-// Default is the word DEFAULT in place of a value: in VALUES of an INSERT and
-// in SET of an UPDATE, nowhere else.
+// Default is the keyword DEFAULT used as a value. It is valid only in the VALUES list of an INSERT and the SET
+// clause of an UPDATE.
 type Default struct {
 	Pos
 }
@@ -307,7 +305,7 @@ const (
 	Sets // GROUPING SETS (...)
 )
 
-// GroupingSet is an element of GROUP BY that is more than an expression.
+// GroupingSet is a GROUP BY element other than a plain expression: (), ROLLUP, CUBE or GROUPING SETS.
 type GroupingSet struct {
 	Pos
 	Kind GroupingKind

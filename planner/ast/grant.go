@@ -5,22 +5,22 @@ package ast
 type Grant struct {
 	Pos
 	Revoke bool
-	// Option is WITH GRANT OPTION, or GRANT OPTION FOR.
+	// Option is true for WITH GRANT OPTION and for REVOKE GRANT OPTION FOR.
 	Option     bool
-	Privileges []Privilege // empty: ALL
+	Privileges []Privilege // empty means ALL PRIVILEGES
 	On         GrantTarget
-	Tables     []TableName // with OnTable and OnSequence
-	Names      []Ident     // with the others
-	// Roles are as in GrantRole; "public" is every role.
+	Tables     []TableName // the objects, if On is OnTable or OnSequence
+	Names      []Ident     // the schemas or databases, for other values of On
+	// Roles lists the grantees. The name "public" means every role.
 	Roles   []RoleName
 	By      *RoleName // GRANTED BY
 	Cascade bool
 }
 
-// GrantTarget says what privileges are given on.
+// GrantTarget is the kind of object that a GRANT or REVOKE applies to.
 type GrantTarget uint8
 
-// What there are privileges on.
+// The kinds of objects that privileges can be granted on.
 const (
 	OnTable GrantTarget = iota
 	OnTablesOfSchema
@@ -34,17 +34,17 @@ const (
 // Privilege is one privilege of a GRANT.
 type Privilege struct {
 	Pos
-	Name    string // in lower case; empty: ALL
+	Name    string // lower case; empty means ALL
 	Columns []Ident
 }
 
-// AlterDefaults is ALTER DEFAULT PRIVILEGES [FOR ROLE <role>, ...] [IN SCHEMA <schema>, ...]
-// followed by a GRANT or REVOKE on all that the roles will make there: tables, sequences, or schemas.
+// AlterDefaults is ALTER DEFAULT PRIVILEGES [FOR ROLE <role>, ...] [IN SCHEMA <schema>, ...] followed by a GRANT or
+// REVOKE. It applies to the tables, sequences or schemas that those roles create in the future.
 type AlterDefaults struct {
 	Pos
-	For     []RoleName // empty: the current role
+	For     []RoleName // empty means the current role
 	Schemas []Ident
-	Grant   Grant // OnTable, OnSequence or OnSchema, without names
+	Grant   Grant // On is OnTable, OnSequence or OnSchema; it names no objects
 }
 
 func (*Grant) statement()         {}

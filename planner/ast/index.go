@@ -5,24 +5,24 @@ type CreateIndex struct {
 	Pos
 	Unique      bool
 	IfNotExists bool
-	Name        string // empty: it is made from those of the table and its columns
+	Name        string // if empty, derived from the table and column names
 	Table       TableName
-	Method      string // of USING; empty where none was written
+	Method      string // the access method in USING; empty if omitted
 	Keys        []IndexKey
 	Include     []Ident
-	// NullsNotDistinct says that a NULL equals another one.
+	// NullsNotDistinct is true if a unique index treats NULLs as equal.
 	NullsNotDistinct bool
 	Scope            string // "global" or empty
 	Where            Expr
 	WhereText        string
 }
 
-// IndexKey is a column of an index, or an expression.
+// IndexKey is one key of an index: a column or an expression.
 type IndexKey struct {
 	Pos
-	Column    string // empty: Expr
+	Column    string // empty if the key is Expr
 	Expr      Expr
-	Text      string // the source of Expr
+	Text      string // the source text of Expr
 	Operators string // the operator class
 	Desc      bool
 	Nulls     Nulls
@@ -36,7 +36,8 @@ type DropIndex struct {
 	Cascade  bool
 }
 
-// AlterIndex is ALTER INDEX ... RENAME TO, or with an empty To one that says how PostgreSQL stores the index.
+// AlterIndex is ALTER INDEX ... RENAME TO. If To is empty, it is a form of ALTER INDEX that only changes
+// PostgreSQL's storage settings.
 type AlterIndex struct {
 	Pos
 	IfExists bool

@@ -1,9 +1,9 @@
 package ast
 
-// TableLock is a mode of LOCK TABLE, from the weakest.
+// TableLockMode is a lock mode of LOCK TABLE.
 type TableLock uint8
 
-// The modes.
+// The table lock modes, from weakest to strongest.
 const (
 	AccessShare TableLock = iota
 	RowShare
@@ -15,7 +15,7 @@ const (
 	AccessExclusive
 )
 
-// LockTable is LOCK TABLE.
+// LockTable is a LOCK TABLE statement.
 type LockTable struct {
 	Pos
 	Tables []Table
@@ -25,7 +25,7 @@ type LockTable struct {
 
 func (*LockTable) statement() {}
 
-// String returns SQL's words for it.
+// String returns the lock mode's SQL name in lower case.
 func (e TableLock) String() string {
 	return word(e, "access share", "row share", "row exclusive", "share update exclusive", "share", "share row exclusive", "exclusive", "access exclusive")
 }

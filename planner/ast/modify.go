@@ -3,29 +3,30 @@ package ast
 // Overriding is the OVERRIDING clause of an INSERT.
 type Overriding uint8
 
-// The clauses.
+// The forms of the OVERRIDING clause.
 const (
 	NotOverriding Overriding = iota
 	OverridingSystem
 	OverridingUser
 )
 
-// Insert is INSERT.
+// Insert is an INSERT statement.
 type Insert struct {
 	Pos
 	With    *With
-	Table   Table   // with its alias
-	Columns []Ident // nil: all, in their order
-	// Parts are the subscripts of Columns, as in Assignment; nil: none has any.
+	Table   Table   // the target table and its alias
+	Columns []Ident // nil means all columns, in table order
+	// Parts holds the subscripts of each element of Columns, like Assignment.Part. It is nil if no column has
+	// subscripts.
 	Parts      [][]Index
 	Overriding Overriding
-	// Source is a VALUES list (its expressions may be Default), or another query;
-	// nil is DEFAULT VALUES.
+	// Source is a VALUES list, whose expressions may be Default, or another query. It is nil for DEFAULT VALUES.
 	Source     *Select
 	OnConflict *OnConflict
 	Returning  []SelectItem
-	// Fills says that Table is new, or a materialized view, and gets its rows: no privilege is needed for that. A
-	// view's are those of its own query, without a Source. The table's name must have a schema.
+	// Fills is true for the internal INSERT that populates a newly created table or a materialized view. It
+	// requires no INSERT privilege. For a materialized view, Source is nil and the rows come from the view's query.
+	// The table name must be schema-qualified.
 	Fills bool
 }
 
@@ -33,10 +34,10 @@ type Insert struct {
 type OnConflict struct {
 	Pos
 	Target     []IndexKey // ON CONFLICT (a, lower(b))
-	Where      Expr       // of the target: partial indexes
+	Where      Expr       // the conflict target's predicate, which selects partial indexes
 	Constraint string     // ON CONFLICT ON CONSTRAINT name
-	// Update says DO UPDATE; otherwise it is DO NOTHING. In Set and UpdateWhere
-	// the table "excluded" stands for the row that was to be inserted.
+	// Update is true for DO UPDATE and false for DO NOTHING. In Set and UpdateWhere, the table name "excluded"
+	// refers to the row proposed for insertion.
 	Update      bool
 	Set         []Assignment
 	UpdateWhere Expr
@@ -46,13 +47,14 @@ type OnConflict struct {
 type Assignment struct {
 	Pos
 	Columns []Ident
-	// Part are the subscripts of the element that is set: column[1] = value; nil: all of the column.
+	// Part holds the subscripts in an assignment such as column[1] = value. It is nil if the whole column is
+	// assigned.
 	Part  []Index
-	Multi bool // Columns stood in parentheses; Value is a Row or a Subquery
-	Value Expr // may be Default; inside the Row, too, if Multi
+	Multi bool // Columns was parenthesized; Value is a Row or a Subquery
+	Value Expr // may be Default or, if Multi, a Row that contains Default
 }
 
-// Update is UPDATE.
+// Update is an UPDATE statement.
 type Update struct {
 	Pos
 	With      *With
@@ -63,7 +65,7 @@ type Update struct {
 	Returning []SelectItem
 }
 
-// Delete is DELETE.
+// Delete is a DELETE statement.
 type Delete struct {
 	Pos
 	With      *With
@@ -73,32 +75,32 @@ type Delete struct {
 	Returning []SelectItem
 }
 
-// CurrentOf is the condition WHERE CURRENT OF of an UPDATE or DELETE: the row that a cursor stands on.
+// CurrentOf is the WHERE CURRENT OF condition of an UPDATE or DELETE. It selects the current row of a cursor.
 type CurrentOf struct {
 	Pos
 	Cursor string
 }
 
-// PinClause is what a MOVE says of pins.
+// PinClause specifies whether a MOVE pins rows to their destination partition or unpins them.
 type PinClause uint8
 
-// The clauses.
+// The forms of the pin clause.
 const (
-	DefaultPin PinClause = iota // none was written
-	WithPin                     // PIN, of TO PARTITION
-	WithoutPin                  // NO PIN of TO PARTITION, UNPIN of TO POLICY
+	DefaultPin PinClause = iota // no pin clause
+	WithPin                     // TO PARTITION ... PIN
+	WithoutPin                  // TO PARTITION ... NO PIN, or TO POLICY UNPIN
 )
 
-// Move is MOVE <table> [WHERE ..] TO PARTITION <n> [PIN | NO PIN] | TO POLICY [UNPIN]:
-// ssmr's own. MOVE GROUP <name> ... moves groups of rows; Table.Name is the name of these.
-// (PostgreSQL's MOVE of a cursor is Fetch with Move.)
+// Move is the ssmr extension MOVE <table> [WHERE ...] TO PARTITION <n> [PIN | NO PIN] | TO POLICY [UNPIN]. MOVE
+// GROUP <name> ... moves placement groups, in which case Table.Name holds the placement group name. PostgreSQL's
+// MOVE for cursors is represented by Fetch.
 type Move struct {
 	Pos
 	Group bool
 	Table Table
-	Where Expr // nil: all rows; never nil with TO PARTITION
-	// Partition is the partition's number, an expression without columns; nil is
-	// TO POLICY.
+	Where Expr // nil means all rows; always set with TO PARTITION
+	// Partition is the destination partition's number, as an expression without column references. It is nil for TO
+	// POLICY.
 	Partition Expr
 	Pin       PinClause
 }

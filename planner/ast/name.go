@@ -1,8 +1,7 @@
 package ast
 
-// Name returns the name of the output column: the alias, or what PostgreSQL
-// derives from the expression ("?column?" where nothing suggests itself). It is
-// of no use for items with a star.
+// Name returns the name of the output column: the alias, or the name that PostgreSQL derives from the expression,
+// or else "?column?". The result is meaningless for * and t.*.
 func (i SelectItem) Name() string {
 	if i.Alias != "" {
 		return i.Alias
@@ -13,8 +12,8 @@ func (i SelectItem) Name() string {
 	return "?column?"
 }
 
-// columnName follows FigureColnameInternal of PostgreSQL's parse_target.c. The
-// strength is 0 for no name, 1 for one that a better one may replace, 2 for good.
+// columnName follows FigureColnameInternal in PostgreSQL's parse_target.c. The second result is the name's
+// strength: 0 for no name, 1 for a fallback that a better name may replace, and 2 for a good name.
 func columnName(e Expr) (string, int) {
 	switch e := e.(type) {
 	case *ColumnRef:

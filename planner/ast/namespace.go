@@ -4,8 +4,8 @@ package ast
 type CreateSchema struct {
 	Pos
 	IfNotExists bool
-	Name        Ident     // empty: the role's
-	Owner       *RoleName // nil: who executes it
+	Name        Ident     // if empty, the owner's name is used
+	Owner       *RoleName // nil means the current role
 	Elements    []Statement
 }
 
@@ -17,7 +17,7 @@ type DropSchema struct {
 	Cascade  bool
 }
 
-// AlterSchema is ALTER SCHEMA <name> RENAME TO <name> | OWNER TO <role>: one of its pointers is set.
+// AlterSchema is ALTER SCHEMA <name> RENAME TO <name> | OWNER TO <role>. Exactly one of Rename and Owner is set.
 type AlterSchema struct {
 	Pos
 	Name   Ident
@@ -39,13 +39,13 @@ type DropOwned struct {
 	Cascade bool
 }
 
-// SetSchema is SET SCHEMA of ALTER TABLE.
+// SetSchema is the SET SCHEMA action of ALTER TABLE.
 type SetSchema struct {
 	Pos
 	Schema Ident
 }
 
-// SetOwner is OWNER TO of ALTER TABLE.
+// SetOwner is the OWNER TO action of ALTER TABLE.
 type SetOwner struct {
 	Pos
 	Owner RoleName

@@ -1,10 +1,10 @@
 package ast
 
-// Pos is the position of a node: characters from 1 in the statement's text, 0
-// where there is none. Every node embeds one.
+// Pos is the 1-based character offset of a node in the statement text, or 0 if the node has no position. Every node
+// embeds a Pos.
 type Pos int
 
-// Position returns the position.
+// Position returns p as an int. It implements Node.
 func (p Pos) Position() int { return int(p) }
 
 // Node is any part of the tree that has a position.
@@ -12,7 +12,7 @@ type Node interface {
 	Position() int
 }
 
-// Statement is one whole statement.
+// Statement is a complete SQL statement.
 type Statement interface {
 	Node
 	statement()
@@ -30,21 +30,21 @@ type TableExpr interface {
 	tableExpression()
 }
 
-// Ident is a single name.
+// Ident is an unqualified identifier.
 type Ident struct {
 	Pos
 	Name string
 }
 
-// TableName is the name of a table or of another thing that lives in a schema.
+// TableName is the possibly qualified name of a table or of another object in a schema.
 type TableName struct {
 	Pos
-	Catalog string // database; "" where the name has no such part
-	Schema  string // "" where the name has no such part
+	Catalog string // the database; empty if omitted
+	Schema  string // empty if the name is unqualified
 	Name    string
 }
 
-// String returns the parts with dots between them, unquoted.
+// String returns the parts of the name, unquoted and joined by dots.
 func (n TableName) String() string {
 	s := n.Name
 	if n.Schema != "" {
@@ -59,21 +59,21 @@ func (n TableName) String() string {
 // TypeName is the name of a type.
 type TypeName struct {
 	Pos
-	Schema string // "" where the name has no such part
+	Schema string // empty if the name is unqualified
 	Name   string // "int4", "varchar", "bpchar", "timestamptz", "serial", "my_type", ...
-	// Mods are the numbers in parentheses. char without a length has 1;
-	// float(n) has none: its name is float4 or float8.
+	// Mods holds the type modifiers in parentheses. char without a length has the modifier 1. float(n) has none,
+	// because it becomes float4 or float8.
 	Mods []int32
-	// Fields restricts an interval ("day to second"), lower case.
+	// Fields holds an interval type's field restriction in lower case, such as "day to second".
 	Fields string
-	// Bounds has one element for each dimension of an array type, -1 where no
-	// size was written. PostgreSQL takes any bounds for "array of".
+	// Bounds has one element per dimension of an array type, which is -1 if the size was omitted. PostgreSQL
+	// ignores the sizes and the number of dimensions.
 	Bounds []int32
 }
 
-// Option is an item of an option list: name = value or name alone.
+// Option is an item of an option list: name = value, or a name alone.
 type Option struct {
 	Pos
-	Name  string // with its name space: "toast.autovacuum_enabled"
-	Value Expr   // a *Literal (bare words are strings), or nil where none was written
+	Name  string // includes any namespace, as in "toast.autovacuum_enabled"
+	Value Expr   // a *Literal (bare words become strings), or nil if omitted
 }

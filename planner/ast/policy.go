@@ -1,22 +1,21 @@
 package ast
 
-// CreatePolicy is CREATE PLACEMENT POLICY <name> FROM '<program>' [WITH (...)]: ssmr's own.
-// (PostgreSQL's is CreateRowPolicy.)
+// CreatePolicy is the ssmr extension CREATE PLACEMENT POLICY <name> FROM '<plugin>' [WITH (...)]. PostgreSQL's
+// CREATE POLICY is CreateRowPolicy.
 type CreatePolicy struct {
 	Pos
 	Name    Ident
-	Program Literal // a string
+	Program Literal // a string literal that names the plugin executable
 	Options []Option
 }
 
-// AlterPolicy is ALTER PLACEMENT POLICY <name> USING '<program>' [WITH (...)] | SET (...) |
-// RESET (...).
+// AlterPolicy is ALTER PLACEMENT POLICY <name> USING '<plugin>' [WITH (...)] | SET (...) | RESET (...).
 type AlterPolicy struct {
 	Pos
 	Name    Ident
-	Program *Literal // a string; nil: SET or RESET
+	Program *Literal // the plugin executable; nil for SET and RESET
 	Reset   bool
-	Options []Option // of RESET without values
+	Options []Option // for RESET, the options have no values
 }
 
 // DropPolicy is DROP PLACEMENT POLICY [IF EXISTS] <name>.
@@ -29,9 +28,9 @@ type DropPolicy struct {
 // AlterPartition is ALTER PARTITION <n> SET (...) | RESET (...).
 type AlterPartition struct {
 	Pos
-	Partition Literal // an integer
+	Partition Literal // the partition number, an integer literal
 	Reset     bool
-	Options   []Option // of RESET without values
+	Options   []Option // for RESET, the options have no values
 }
 
 // ShowPlacementHistory is SHOW PLACEMENT HISTORY FOR <table> WHERE ...

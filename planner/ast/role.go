@@ -4,12 +4,12 @@ package ast
 type CreateRole struct {
 	Pos
 	Name    Ident
-	Login   bool // CREATE USER
+	Login   bool // true for CREATE USER, which implies LOGIN
 	Options []RoleOption
 }
 
-// RoleName names a role that there is. One without a Name is who executes the statement
-// (CURRENT_USER, CURRENT_ROLE), or who the session belongs to.
+// RoleName refers to an existing role. An empty Name means CURRENT_USER or CURRENT_ROLE, or SESSION_USER if Session
+// is set.
 type RoleName struct {
 	Ident
 	Session bool // SESSION_USER
@@ -34,10 +34,10 @@ type DropRole struct {
 // <name> SET ... | RESET ...
 type AlterSettings struct {
 	Pos
-	OfDatabase bool      // it is ALTER DATABASE
-	Role       *RoleName // nil: all
-	Database   string    // empty: all
-	// Set is the new value; nil for RESET of a parameter, or of all.
+	OfDatabase bool      // true for ALTER DATABASE, false for ALTER ROLE
+	Role       *RoleName // nil means all roles
+	Database   string    // empty means all databases
+	// Set is the SET clause. It is nil for RESET and RESET ALL.
 	Set   *Set
 	Reset *Reset
 }
@@ -52,7 +52,7 @@ type GrantRole struct {
 	Members []RoleName
 }
 
-// RoleOptionKind says what an option of a role sets.
+// RoleOptionKind identifies the role attribute that a RoleOption sets.
 type RoleOptionKind uint8
 
 // The options of roles.
@@ -67,12 +67,12 @@ const (
 	RoleConnectionLimit
 	RolePassword
 	RoleValidUntil
-	RoleIn      // it becomes a member of Roles
-	RoleMembers // Roles become members of it
-	RoleAdmins  // and may make others members
+	RoleIn      // IN ROLE: the role becomes a member of Roles
+	RoleMembers // ROLE: Roles become members of the role
+	RoleAdmins  // ADMIN: like ROLE, but with the admin option
 )
 
-// String names the option as SQL does.
+// String returns the option's SQL keywords.
 func (k RoleOptionKind) String() string {
 	names := [...]string{"SUPERUSER", "CREATEDB", "CREATEROLE", "INHERIT", "LOGIN", "REPLICATION", "BYPASSRLS", "CONNECTION LIMIT",
 		"PASSWORD", "VALID UNTIL", "IN ROLE", "ROLE", "ADMIN"}
@@ -86,7 +86,7 @@ func (k RoleOptionKind) String() string {
 type RoleOption struct {
 	Pos
 	Kind  RoleOptionKind
-	On    bool // of those that are on or off
+	On    bool // the value of a boolean option
 	Text  string
 	Null  bool // PASSWORD NULL
 	Limit int32

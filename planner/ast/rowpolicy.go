@@ -1,18 +1,19 @@
 package ast
 
-// CreateRowPolicy is PostgreSQL's CREATE POLICY <name> ON <table>, of row level security.
+// CreateRowPolicy is PostgreSQL's CREATE POLICY <name> ON <table>, which creates a row security policy.
 type CreateRowPolicy struct {
 	Pos
 	Name        Ident
 	Table       TableName
 	Restrictive bool
-	Command     string // "select", "insert", "update" or "delete"; "all" where none was written
-	// Roles are as in Grant; none where no TO was written.
+	Command     string // "select", "insert", "update", "delete" or "all" (the default)
+	// Roles lists the roles in the TO clause, and is empty if there is no such clause. The name "public" means
+	// every role.
 	Roles        []RoleName
 	Using, Check *Condition
 }
 
-// AlterRowPolicy is ALTER POLICY <name> ON <table>: either Rename or any of the others.
+// AlterRowPolicy is ALTER POLICY <name> ON <table>. Either Rename is set, or any of Roles, Using and Check.
 type AlterRowPolicy struct {
 	Pos
 	Name         Ident
@@ -30,17 +31,17 @@ type DropRowPolicy struct {
 	Table    TableName
 }
 
-// Condition is a condition that is kept, with its source.
+// Condition is a boolean expression together with its source text, which is stored in the catalog.
 type Condition struct {
 	Pos
 	Expr Expr
 	Text string
 }
 
-// SetRowSecurity is ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY of an ALTER TABLE.
+// SetRowSecurity is the ENABLE, DISABLE, FORCE or NO FORCE ROW LEVEL SECURITY action of ALTER TABLE.
 type SetRowSecurity struct {
 	Pos
-	Force bool // what is switched: whether it is forced, or whether there is any
+	Force bool // true for FORCE and NO FORCE, false for ENABLE and DISABLE
 	On    bool
 }
 

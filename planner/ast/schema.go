@@ -1,26 +1,26 @@
 package ast
 
-// Persistence is how long a table lives.
+// Persistence specifies whether a relation is permanent, temporary or unlogged.
 type Persistence uint8
 
-// The persistences.
+// The kinds of persistence.
 const (
 	Permanent Persistence = iota
 	Temporary
 	Unlogged
 )
 
-// OnCommit says what becomes of a temporary table, or of its rows, at the end of a transaction.
+// OnCommit specifies what happens to a temporary table or its rows at the end of a transaction.
 type OnCommit uint8
 
-// What ON COMMIT can say.
+// The ON COMMIT actions.
 const (
 	PreserveRows OnCommit = iota
 	DeleteRows
 	DropAtCommit
 )
 
-// CreateTable is CREATE TABLE.
+// CreateTable is a CREATE TABLE statement.
 type CreateTable struct {
 	Pos
 	Persistence Persistence
@@ -29,7 +29,7 @@ type CreateTable struct {
 	Name        TableName
 	Columns     []ColumnDef
 	Likes       []LikeTable
-	Constraints []Constraint // those of the table; a column's own are in its definition
+	Constraints []Constraint // table constraints; column constraints are in ColumnDef
 	Options     []Option     // WITH (...)
 }
 
@@ -37,7 +37,7 @@ type CreateTable struct {
 type LikeTable struct {
 	Pos
 	Name   TableName
-	Before int // the number of the table's own columns that were written before it
+	Before int // the number of column definitions that precede this clause
 
 	Defaults, Identity, Generated, Constraints, Indexes, Comments bool
 }
@@ -57,40 +57,40 @@ type ConstraintKind uint8
 // The kinds of constraints.
 const (
 	NotNullConstraint    ConstraintKind = iota
-	NullConstraint                      // NULL, which says that the column is nullable
+	NullConstraint                      // NULL, which declares the column nullable
 	DefaultConstraint                   // DEFAULT Expr
 	CheckConstraint                     // CHECK (Expr)
-	PrimaryKeyConstraint                // Columns, where it is the table's
-	UniqueConstraint                    // Columns, where it is the table's
+	PrimaryKeyConstraint                // PRIMARY KEY; Columns is set for a table constraint
+	UniqueConstraint                    // UNIQUE; Columns is set for a table constraint
 	ForeignKeyConstraint                // REFERENCES or FOREIGN KEY
 	IdentityConstraint                  // GENERATED ALWAYS | BY DEFAULT AS IDENTITY
 	GeneratedConstraint                 // GENERATED ALWAYS AS (Expr) STORED
 	ExcludeConstraint                   // EXCLUDE (...)
 )
 
-// Constraint is a constraint of a table or of a column. PostgreSQL counts
-// DEFAULT, GENERATED and the like among a column's constraints.
+// Constraint is a table or column constraint. As in PostgreSQL's grammar, DEFAULT and GENERATED count as column
+// constraints.
 type Constraint struct {
 	Pos
 	Kind ConstraintKind
-	Name string // of CONSTRAINT name; "" where none was written
+	Name string // the name after CONSTRAINT; empty if omitted
 	Expr Expr
-	// Text is the source of Expr, without the parentheses of CHECK.
+	// Text is the source text of Expr, without the parentheses of CHECK.
 	Text       string
-	Columns    []Ident // of a table's PRIMARY KEY, UNIQUE, FOREIGN KEY
-	Include    []Ident // of a table's PRIMARY KEY and UNIQUE
-	Index      string  // of PRIMARY KEY and UNIQUE USING INDEX
+	Columns    []Ident // the columns of a table-level PRIMARY KEY, UNIQUE or FOREIGN KEY
+	Include    []Ident // the INCLUDE columns of a table-level PRIMARY KEY or UNIQUE
+	Index      string  // the index in PRIMARY KEY or UNIQUE USING INDEX
 	Always     bool    // GENERATED ALWAYS AS IDENTITY
 	Sequence   SequenceOptions
 	References *TableName
 	RefColumns []Ident
-	OnDelete   string // "cascade", "set null", "restrict", ...; "" where none was written
+	OnDelete   string // "cascade", "set null", "restrict" and so on; empty if omitted
 	OnUpdate   string
-	Sets       []Ident // columns of SET NULL or SET DEFAULT behind ON DELETE
+	Sets       []Ident // the column list of ON DELETE SET NULL or SET DEFAULT
 	MatchFull  bool
-	// NullsNotDistinct is of UNIQUE.
+	// NullsNotDistinct is true for UNIQUE NULLS NOT DISTINCT.
 	NullsNotDistinct bool
-	// Deferrable, NotValid and NoInherit are what was written behind it.
+	// Deferrable, Deferred, NotValid and NoInherit are the attributes that follow the constraint.
 	Deferrable bool
 	Deferred   bool // INITIALLY DEFERRED
 	NotValid   bool
@@ -106,13 +106,13 @@ type DropTable struct {
 	Cascade  bool
 }
 
-// Truncate is TRUNCATE.
+// Truncate is a TRUNCATE statement.
 type Truncate struct {
 	Pos
 	Tables          []Table
 	RestartIdentity bool
 	Cascade         bool
-	Refresh         bool // of a materialized view, before it is filled anew
+	Refresh         bool // true if REFRESH is emptying a materialized view
 }
 
 // AlterTable is ALTER TABLE, or ALTER [MATERIALIZED] VIEW.
@@ -124,22 +124,21 @@ type AlterTable struct {
 	Actions  []AlterAction // one or more
 }
 
-// AlterAction is one action of an ALTER TABLE: *AddColumn, *DropColumn,
-// *RenameColumn, *RenameTable, *AlterColumn, *AddConstraint, *DropConstraint,
-// *RenameConstraint, *AlterConstraint, *ValidateConstraint, *SetOptions, *SetStorage, *SetTriggers or *UnsupportedAction.
+// AlterAction is one action of an ALTER TABLE, such as *AddColumn, *AlterColumn, *DropConstraint or *SetOptions.
+// Actions that ssmr does not support are *UnsupportedAction.
 type AlterAction interface {
 	Node
 	alterAction()
 }
 
-// AddColumn is ADD [COLUMN].
+// AddColumn is the ADD [COLUMN] action of ALTER TABLE.
 type AddColumn struct {
 	Pos
 	IfNotExists bool
 	Column      ColumnDef
 }
 
-// DropColumn is DROP [COLUMN].
+// DropColumn is the DROP [COLUMN] action of ALTER TABLE.
 type DropColumn struct {
 	Pos
 	IfExists bool
@@ -147,22 +146,22 @@ type DropColumn struct {
 	Cascade  bool
 }
 
-// RenameColumn is RENAME [COLUMN].
+// RenameColumn is the RENAME [COLUMN] action of ALTER TABLE.
 type RenameColumn struct {
 	Pos
 	From, To Ident
 }
 
-// RenameTable is RENAME TO.
+// RenameTable is the RENAME TO action of ALTER TABLE.
 type RenameTable struct {
 	Pos
 	To Ident
 }
 
-// ColumnChange is what an AlterColumn does.
+// ColumnChange is the kind of change that an AlterColumn makes.
 type ColumnChange uint8
 
-// The changes of a column.
+// The kinds of column changes.
 const (
 	SetDefault ColumnChange = iota
 	DropDefault
@@ -173,25 +172,26 @@ const (
 	SetIdentity // SET GENERATED, RESTART, SET INCREMENT, ...
 	DropIdentity
 	DropExpression
-	SetStored // SET STATISTICS, STORAGE or COMPRESSION: how PostgreSQL keeps it
+	SetStored // SET STATISTICS, STORAGE or COMPRESSION
 )
 
-// AlterColumn is ALTER [COLUMN] ... .
+// AlterColumn is the ALTER [COLUMN] action of ALTER TABLE.
 type AlterColumn struct {
 	Pos
 	Name   Ident
 	Change ColumnChange
-	Expr   Expr   // of SET DEFAULT, and of TYPE .. USING
-	Text   string // the source of Expr
+	Expr   Expr   // the expression in SET DEFAULT or TYPE ... USING
+	Text   string // the source text of Expr
 	Type   TypeName
-	// Collation is that of TYPE .. COLLATE; nil where none was written.
+	// Collation is the collation in TYPE ... COLLATE, or nil if omitted.
 	Collation *TableName
-	// Identity is what ADD GENERATED says, or SET: its Kind is set then where GENERATED was written.
+	// Identity holds the options of AddIdentity and SetIdentity. For SetIdentity, its Kind is set only if SET
+	// GENERATED was specified.
 	Identity Constraint
-	IfExists bool // of DROP IDENTITY and DROP EXPRESSION
+	IfExists bool // for DROP IDENTITY and DROP EXPRESSION
 }
 
-// AddConstraint is ADD of a table's constraint.
+// AddConstraint is the ALTER TABLE action that adds a table constraint.
 type AddConstraint struct {
 	Pos
 	Constraint Constraint
@@ -232,23 +232,24 @@ type SetOptions struct {
 	Options []Option
 }
 
-// SetStorage is CLUSTER ON, SET WITHOUT CLUSTER, SET LOGGED, SET TABLESPACE, REPLICA IDENTITY and their like: how PostgreSQL keeps
-// the rows, and sends them to others.
+// SetStorage is an ALTER TABLE action that configures PostgreSQL's storage or replication, such as CLUSTER ON, SET
+// WITHOUT CLUSTER, SET LOGGED, SET TABLESPACE or REPLICA IDENTITY.
 type SetStorage struct {
 	Pos
-	Index Ident // that it names; empty: none
+	Index Ident // the index that the action names, if any
 }
 
-// SetTriggers is ENABLE or DISABLE TRIGGER ALL. The only triggers are those by which PostgreSQL keeps foreign keys.
+// SetTriggers is ENABLE or DISABLE TRIGGER ALL. ssmr has no user-defined triggers, so this concerns only foreign
+// keys, which PostgreSQL enforces with triggers.
 type SetTriggers struct {
 	Pos
 	Disable bool
 }
 
-// UnsupportedAction is an action that PostgreSQL has and ssmr does not.
+// UnsupportedAction is an ALTER TABLE action of PostgreSQL that ssmr does not support.
 type UnsupportedAction struct {
 	Pos
-	What string // "ALTER TABLE ... ENABLE TRIGGER"
+	What string // for the error message, such as "ALTER TABLE ... ENABLE TRIGGER"
 }
 
 func (*CreateTable) statement() {}

@@ -1,6 +1,6 @@
 package ast
 
-// SetOp is how a query combines two others.
+// SetOp is the set operator that combines two queries.
 type SetOp uint8
 
 // The set operations.
@@ -11,23 +11,22 @@ const (
 	Except
 )
 
-// Select is a query. It is one of three: a plain SELECT; VALUES (Values is not
-// nil); a set operation (Op is not NoSetOp, and Left and Right are the queries).
-// With, OrderBy, Limit, Offset and Locking can stand on each.
+// Select is a query in one of three forms: a plain SELECT, a VALUES list (Values is not nil), or a set operation on
+// Left and Right (Op is not NoSetOp). With, OrderBy, Limit, Offset and Locking apply to all three forms.
 type Select struct {
 	Pos
 	With *With
 
-	Distinct   bool   // SELECT DISTINCT, also with ON
-	DistinctOn []Expr // of DISTINCT ON (...)
+	Distinct   bool   // true for both DISTINCT and DISTINCT ON
+	DistinctOn []Expr // the expressions in DISTINCT ON (...)
 	Items      []SelectItem
 	From       []TableExpr
 	Where      Expr
 	GroupBy    []Expr
-	// GroupDistinct is GROUP BY DISTINCT.
+	// GroupDistinct is true for GROUP BY DISTINCT.
 	GroupDistinct bool
 	Having        Expr
-	Windows       []Window // of the WINDOW clause
+	Windows       []Window // the definitions in the WINDOW clause
 
 	Values [][]Expr
 
@@ -36,9 +35,9 @@ type Select struct {
 	Left, Right *Select
 
 	OrderBy []SortItem
-	Limit   Expr // nil: none, also for LIMIT ALL; FETCH FIRST n is the same
+	Limit   Expr // the count in LIMIT or FETCH FIRST; nil if omitted or ALL
 	Offset  Expr
-	// WithTies is FETCH FIRST n ROWS WITH TIES.
+	// WithTies is true for FETCH FIRST n ROWS WITH TIES.
 	WithTies bool
 	Locking  []Locking
 }
@@ -47,33 +46,33 @@ type Select struct {
 type SelectItem struct {
 	Pos
 	Expr  Expr   // a ColumnRef with Star for * and t.*
-	Alias string // "" where none was written; see Name
+	Alias string // empty if omitted; see Name
 }
 
 // SortItem is an item of ORDER BY.
 type SortItem struct {
 	Pos
-	Expr Expr // PostgreSQL takes a plain integer or a plain name for an output column
+	Expr Expr // a bare integer or name can refer to an output column
 	Desc bool
-	// Using is the operator of ORDER BY x USING op; usually its name is "".
+	// Using is the operator in ORDER BY x USING op. Its name is empty if there is no USING.
 	Using Operator
 	Nulls Nulls
 }
 
-// Nulls is where NULLs are sorted.
+// NullsOrder specifies whether NULLs sort first or last.
 type Nulls uint8
 
-// The places of NULLs.
+// The sort positions of NULLs.
 const (
 	NullsDefault Nulls = iota // last in ascending order, first in descending
 	NullsFirst
 	NullsLast
 )
 
-// LockStrength is the strength of a Locking.
+// LockStrength is the row lock mode of a locking clause.
 type LockStrength uint8
 
-// The strengths, from the weakest.
+// The row lock modes, from weakest to strongest.
 const (
 	ForKeyShare LockStrength = iota
 	ForShare
@@ -81,17 +80,17 @@ const (
 	ForUpdate
 )
 
-// LockWait says what a Locking does when it meets a lock.
+// LockWait specifies what a locking clause does if a row is already locked.
 type LockWait uint8
 
-// The ways to meet a lock.
+// The ways to handle a row that is already locked.
 const (
 	LockBlock LockWait = iota
 	LockNoWait
 	LockSkip // SKIP LOCKED
 )
 
-// Locking is a FOR UPDATE clause or one of its kin.
+// Locking is a locking clause: FOR UPDATE, FOR NO KEY UPDATE, FOR SHARE or FOR KEY SHARE.
 type Locking struct {
 	Pos
 	Strength LockStrength
@@ -106,28 +105,28 @@ type With struct {
 	Tables    []CTE
 }
 
-// Materialized is the hint of a CTE.
+// MaterializeHint is the [NOT] MATERIALIZED option of a WITH query.
 type Materialized uint8
 
-// The hints.
+// The materialization hints.
 const (
 	MaterializedDefault Materialized = iota
 	MaterializedAlways
 	MaterializedNever
 )
 
-// CTE is a query of a WITH clause.
+// CTE is a common table expression: one query of a WITH clause.
 type CTE struct {
 	Pos
 	Name         string
 	Columns      []Ident
 	Materialized Materialized
 	Query        Statement // *Select, *Insert, *Update or *Delete
-	Search       *Search   // nil: none
-	Cycle        *Cycle    // nil: none
+	Search       *Search   // nil if there is no SEARCH clause
+	Cycle        *Cycle    // nil if there is no CYCLE clause
 }
 
-// Search is SEARCH DEPTH FIRST BY columns SET column, of a recursive query.
+// Search is the SEARCH DEPTH | BREADTH FIRST BY columns SET column clause of a recursive query.
 type Search struct {
 	Pos
 	Breadth bool
@@ -135,22 +134,22 @@ type Search struct {
 	Set     Ident
 }
 
-// Cycle is CYCLE columns SET column TO value DEFAULT value USING column, of a recursive query.
+// Cycle is the CYCLE columns SET column [TO value DEFAULT value] USING column clause of a recursive query.
 type Cycle struct {
 	Pos
 	Columns     []Ident
 	Set         Ident
-	To, Default Expr // nil: true and false
+	To, Default Expr // if nil, the mark values are true and false
 	Using       Ident
 }
 
-// Table is a table in FROM, or the target of UPDATE, DELETE, MOVE.
+// Table is a table reference in FROM, or the target of a statement such as UPDATE, DELETE or MOVE.
 type Table struct {
 	Pos
 	Name    TableName
 	Only    bool
 	Alias   string
-	Columns []Ident // names for its columns: t AS a (x, y)
+	Columns []Ident // column aliases, as in t AS a (x, y)
 }
 
 // JoinKind is the kind of a Join.
@@ -165,57 +164,58 @@ const (
 	CrossJoin
 )
 
-// Join is a join of two items.
+// Join is a join of two FROM items.
 type Join struct {
-	Pos         // of the first word of the join's operator
+	Pos         // the position of the join's first keyword
 	Kind        JoinKind
 	Natural     bool
 	Left, Right TableExpr
 	On          Expr
 	Using       []Ident
 	UsingAlias  string // JOIN .. USING (..) AS alias
-	Alias       string // of a join in parentheses with a name of its own
+	Alias       string // the alias of a parenthesized join
 	Columns     []Ident
 }
 
-// DerivedTable is a query in FROM.
+// DerivedTable is a subquery in FROM.
 type DerivedTable struct {
 	Pos
 	Lateral bool
 	Query   *Select
-	Alias   string // PostgreSQL 15 demands one
+	Alias   string // required, as in PostgreSQL 15
 	Columns []Ident
 }
 
-// TableFunc is a function in FROM.
+// TableFunc is a function call in FROM.
 type TableFunc struct {
 	Pos
 	Lateral    bool
-	Call       Expr // a Call, or what else PostgreSQL reads as a function there
+	Call       Expr // a Call, or another function-like expression such as COALESCE
 	Ordinality bool
 	Alias      string
 	Columns    []Ident
-	// ColumnDefs is AS t (a int, b text).
+	// ColumnDefs is the column definition list, as in AS t (a int, b text).
 	ColumnDefs []ColumnDef
-	// RowsFrom are the functions of ROWS FROM (...), each with Call and ColumnDefs; Call is nil then.
+	// RowsFrom holds the functions of ROWS FROM (...), each with its own Call and ColumnDefs. If it is set, Call is
+	// nil.
 	RowsFrom []TableFunc
 }
 
-// FrameMode is the unit of a window's frame.
+// FrameMode is the mode of a window frame: RANGE, ROWS or GROUPS.
 type FrameMode uint8
 
-// The units.
+// The window frame modes.
 const (
-	NoFrame FrameMode = iota // none was written
+	NoFrame FrameMode = iota // the window has no frame clause
 	RangeFrame
 	RowsFrame
 	GroupsFrame
 )
 
-// BoundKind is the kind of a frame's end.
+// FrameBoundKind is the kind of a window frame's start or end.
 type BoundKind uint8
 
-// The kinds of ends.
+// The kinds of window frame bounds.
 const (
 	UnboundedPreceding BoundKind = iota
 	Preceding
@@ -224,16 +224,16 @@ const (
 	UnboundedFollowing
 )
 
-// Bound is an end of a window's frame.
+// Bound is the start or end of a window frame.
 type Bound struct {
 	Kind   BoundKind
-	Offset Expr // of Preceding and Following
+	Offset Expr // set for Preceding and Following
 }
 
-// Exclusion is what a frame leaves out.
+// FrameExclusion is the EXCLUDE option of a window frame.
 type Exclusion uint8
 
-// The exclusions.
+// The window frame exclusion options.
 const (
 	ExcludeNothing Exclusion = iota
 	ExcludeCurrentRow
@@ -241,13 +241,12 @@ const (
 	ExcludeTies
 )
 
-// Window is a window: of OVER, or of the WINDOW clause.
+// Window is a window definition in an OVER or WINDOW clause.
 type Window struct {
 	Pos
-	// Name is the window's own name in the WINDOW clause, and the name that it
-	// refers to in OVER name.
+	// Name is the name being defined in a WINDOW clause, or the name being referenced in OVER name.
 	Name string
-	// Base is the window that this one builds on: OVER (base ORDER BY x).
+	// Base is the name of the window that this definition extends, as in OVER (base ORDER BY x).
 	Base        string
 	PartitionBy []Expr
 	OrderBy     []SortItem

@@ -28,15 +28,16 @@ type DropSequence struct {
 	Cascade  bool
 }
 
-// SequenceOptions are those of CREATE and ALTER SEQUENCE, and of an identity column.
+// SequenceOptions holds the options of CREATE SEQUENCE, ALTER SEQUENCE or an identity column.
 type SequenceOptions struct {
-	// Values are START, INCREMENT, RESTART, MINVALUE, MAXVALUE, CACHE and CYCLE in lower case, "no " before
-	// those that are switched off.
+	// Values holds the START, INCREMENT, RESTART, MINVALUE, MAXVALUE, CACHE and CYCLE options. Their names are in
+	// lower case, and negated options have the prefix "no ".
 	Values []Option
-	Type   *TypeName // AS
-	// Owner is OWNED BY: a column behind its table; nil: it was not written, empty: NONE.
+	Type   *TypeName // the type after AS
+	// Owner is the qualified column name after OWNED BY. It is nil if the clause was omitted, and empty for OWNED
+	// BY NONE.
 	Owner []Ident
-	Name  *TableName // SEQUENCE NAME, of an identity column
+	Name  *TableName // the SEQUENCE NAME option of an identity column
 }
 
 func (*CreateSequence) statement() {}

@@ -7,7 +7,7 @@ type CreateEnum struct {
 	Labels []string
 }
 
-// CreateDomain is CREATE DOMAIN. Constraints are those of a column.
+// CreateDomain is CREATE DOMAIN. Its constraints have the same form as column constraints.
 type CreateDomain struct {
 	Pos
 	Name        TableName
@@ -20,20 +20,20 @@ type AlterType struct {
 	Pos
 	Name   TableName
 	Domain bool
-	// Add is a new value of an enum, before or behind Neighbour, if that is set.
+	// Add is the enum label in ADD VALUE. If Neighbour is set, the label is inserted before or after it.
 	Add         *string
 	IfNotExists bool
 	Before      bool
 	Neighbour   *string
-	// From is a value that is renamed to To.
+	// From and To are the old and new enum labels in RENAME VALUE.
 	From, To *string
 	Rename   *Ident
 	Schema   *Ident
 	Owner    *RoleName
 }
 
-// AlterDomain is ALTER DOMAIN of what a domain has in common with a column: Action is an *AlterColumn, *AddConstraint,
-// *DropConstraint, *RenameConstraint or *ValidateConstraint.
+// AlterDomain covers the forms of ALTER DOMAIN that also exist for columns. Action is an *AlterColumn,
+// *AddConstraint, *DropConstraint, *RenameConstraint or *ValidateConstraint.
 type AlterDomain struct {
 	Pos
 	Name   TableName

@@ -1,33 +1,32 @@
 package ast
 
-// Explain is EXPLAIN of another statement.
+// Explain is an EXPLAIN statement.
 type Explain struct {
 	Pos
 	Analyze bool
 	Verbose bool
-	// Options are those of EXPLAIN (...) except ANALYZE and VERBOSE.
+	// Options holds the options in EXPLAIN (...) other than ANALYZE and VERBOSE.
 	Options   []Option
 	Statement Statement
 }
 
-// SetScope is the scope of a SET.
+// SetScope distinguishes SET [SESSION] from SET LOCAL.
 type SetScope uint8
 
-// The scopes.
+// The scopes of SET.
 const (
 	SessionScope SetScope = iota
 	LocalScope
 )
 
-// Set is SET name TO values. SET TIME ZONE, SET NAMES, SET SCHEMA, SET ROLE and
-// the like have the name of the setting that they change; SET TIME ZONE LOCAL
-// and TO DEFAULT have no Values.
+// Set is SET name TO values. For special forms such as SET TIME ZONE, SET NAMES, SET SCHEMA and SET ROLE, Name is
+// the parameter that they change. SET TIME ZONE LOCAL and SET ... TO DEFAULT have no Values.
 type Set struct {
 	Pos
 	Scope SetScope
-	Name  string // lower case, with its name space: "ssmr.read_consistency"
-	// Values are Literals (bare words are strings), or a Cast of one to interval;
-	// nil is TO DEFAULT.
+	Name  string // lower case, including any prefix: "ssmr.read_consistency"
+	// Values holds Literals (bare words become strings), or a Cast of a literal to interval. It is nil for TO
+	// DEFAULT.
 	Values []Expr
 }
 
@@ -48,15 +47,14 @@ type Isolation uint8
 
 // The isolation levels.
 const (
-	IsolationDefault Isolation = iota // none was written
+	IsolationDefault Isolation = iota // no isolation level was specified
 	ReadUncommitted
 	ReadCommitted
 	RepeatableRead
 	Serializable
 )
 
-// TransactionModes are the modes of BEGIN and SET TRANSACTION. The pointers are
-// nil where nothing was written.
+// TransactionModes holds the modes of BEGIN and SET TRANSACTION. A pointer is nil if its mode was not specified.
 type TransactionModes struct {
 	Isolation  Isolation
 	ReadOnly   *bool
@@ -75,14 +73,14 @@ type SetTransaction struct {
 // SetConstraints is SET CONSTRAINTS.
 type SetConstraints struct {
 	Pos
-	Names    []TableName // nil: ALL
+	Names    []TableName // nil means ALL
 	Deferred bool
 }
 
 // Begin is BEGIN or START TRANSACTION.
 type Begin struct {
 	Pos
-	Start bool // written as START TRANSACTION, which is its tag
+	Start bool // written as START TRANSACTION, which has its own command tag
 	Modes TransactionModes
 }
 
@@ -122,8 +120,8 @@ type Prepare struct {
 	Name      string
 	Types     []TypeName
 	Statement Statement // *Select, *Insert, *Update, *Delete or *Move
-	// Text is the source of Statement; positions in Statement count in the whole
-	// text, it begins at Offset characters.
+	// Text is the source text of Statement, and Offset is the number of characters before it. Positions in
+	// Statement are relative to the whole input, not to Text.
 	Text   string
 	Offset int
 }
@@ -157,10 +155,10 @@ type DeclareCursor struct {
 	Offset int
 }
 
-// FetchDirection is where a Fetch goes.
+// FetchDirection is the direction in which a Fetch moves the cursor.
 type FetchDirection uint8
 
-// The directions. NEXT is Forward 1, PRIOR Backward 1, FIRST Absolute 1, LAST
+// The fetch directions. NEXT is represented as Forward 1, PRIOR as Backward 1, FIRST as Absolute 1, and LAST as
 // Absolute -1.
 const (
 	Forward FetchDirection = iota
@@ -169,7 +167,7 @@ const (
 	Relative
 )
 
-// Fetch is FETCH, or MOVE of a cursor.
+// Fetch is FETCH, or MOVE on a cursor.
 type Fetch struct {
 	Pos
 	Move      bool
@@ -186,10 +184,10 @@ type CloseCursor struct {
 	All  bool
 }
 
-// DiscardWhat is what DISCARD forgets.
+// DiscardTarget is the session state that DISCARD releases.
 type DiscardWhat uint8
 
-// What can be forgotten.
+// The targets of DISCARD.
 const (
 	DiscardAll DiscardWhat = iota
 	DiscardPlans
@@ -197,7 +195,7 @@ const (
 	DiscardTemp
 )
 
-// Discard is DISCARD.
+// Discard is a DISCARD statement.
 type Discard struct {
 	Pos
 	What DiscardWhat
@@ -206,45 +204,45 @@ type Discard struct {
 // Vacuum is VACUUM or ANALYZE.
 type Vacuum struct {
 	Pos
-	Analyze bool // written as ANALYZE, which is its tag
-	Sample  bool // new statistics are asked for
+	Analyze bool // written as ANALYZE, which has its own command tag
+	Sample  bool // true if the statement collects new statistics
 	Tables  []TableName
 }
 
-// Reindex is REINDEX.
+// Reindex is a REINDEX statement.
 type Reindex struct {
 	Pos
 	Kind         string // INDEX, TABLE, SCHEMA, DATABASE or SYSTEM
 	Concurrently bool
-	Name         TableName // that of a schema or database has no schema
+	Name         TableName // unqualified if it names a schema or database
 }
 
-// Cluster is CLUSTER.
+// Cluster is PostgreSQL's CLUSTER statement.
 type Cluster struct {
 	Pos
-	Table *TableName // nil: all that were clustered before
-	Index Ident      // empty: the one that was used before
+	Table *TableName // nil means all previously clustered tables
+	Index Ident      // empty means the previously used index
 }
 
-// Channel is LISTEN, UNLISTEN or NOTIFY.
+// Channel is a LISTEN, UNLISTEN or NOTIFY statement.
 type Channel struct {
 	Pos
-	Verb    string // in capitals
-	Name    string // empty: UNLISTEN *
+	Verb    string // "LISTEN", "UNLISTEN" or "NOTIFY"
+	Name    string // the channel name; empty for UNLISTEN *
 	Payload string
 }
 
-// DropAbsent is DROP ... IF EXISTS of a kind of thing that ssmr does not have, so that it does not exist.
+// DropAbsent is DROP ... IF EXISTS for a kind of object that ssmr does not support. Such an object cannot exist, so
+// there is nothing to drop.
 type DropAbsent struct {
 	Pos
-	Kind string // "FUNCTION"
+	Kind string // the kind of object, such as "FUNCTION"
 }
 
-// Unsupported is a statement that PostgreSQL has and ssmr does not; it is to be
-// refused with 0A000 and its name.
+// Unsupported is a PostgreSQL statement that ssmr does not support. Binding it fails with SQLSTATE 0A000.
 type Unsupported struct {
 	Pos
-	What string // "CREATE INDEX"
+	What string // the statement's name, for the error message
 }
 
 func (*DropAbsent) statement()     {}

@@ -6,16 +6,16 @@ type CreateView struct {
 	Replace     bool
 	Persistence Persistence
 	Name        TableName
-	Columns     []Ident // nil: those of the query
+	Columns     []Ident // nil means the query's column names
 	Options     []Option
 	Query       *Select
-	// Text is the source of Query, which begins at Offset characters.
+	// Text is the source text of Query, and Offset is the number of characters before it.
 	Text   string
 	Offset int
-	Check  string // of WITH .. CHECK OPTION: "local" or "cascaded"; "" where none was written
+	Check  string // the CHECK OPTION: "local", "cascaded", or empty if omitted
 }
 
-// RelationKind is what a statement about a relation calls it.
+// RelationKind is the kind of relation that a statement specifies: TABLE, VIEW or MATERIALIZED VIEW.
 type RelationKind uint8
 
 // The kinds of relations.
@@ -25,7 +25,7 @@ const (
 	MaterializedView
 )
 
-// String is the kind as messages have it.
+// String returns the name of the kind as it appears in error messages.
 func (k RelationKind) String() string { return [...]string{"table", "view", "materialized view"}[k%3] }
 
 // CreateTableAs is CREATE TABLE ... AS, CREATE MATERIALIZED VIEW, or SELECT ... INTO.
@@ -36,10 +36,10 @@ type CreateTableAs struct {
 	OnCommit    OnCommit
 	IfNotExists bool
 	Name        TableName
-	Columns     []Ident // nil: those of the query
+	Columns     []Ident // nil means the query's column names
 	Options     []Option
 	Query       *Select
-	Execute     *Execute // of a prepared query, in place of Query
+	Execute     *Execute // set instead of Query for AS EXECUTE
 	// Text and Offset are as in CreateView.
 	Text   string
 	Offset int

@@ -9,33 +9,34 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// aggregateBase is where the columns begin that stand for aggregates while a
-// query is bound: column aggregateBase+i is the value of calls[i].
+// aggregateBase is the first of the placeholder column numbers that represent aggregates during binding. Column
+// aggregateBase+i is the value of aggregateCollector.calls[i].
 const aggregateBase = 1 << 24
 
-// maxCalls bounds the different aggregates of a query, and its window functions: three for each column of the widest result.
+// maxCalls limits the distinct aggregate calls in a query and, separately, its window function calls. It allows
+// three per column of the widest possible result.
 const maxCalls = 5000
 
 func errTooManyCalls(what string) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "a query can have at most %d %s", maxCalls, what)
 }
 
-// aggregation is the aggregates of one query.
+// aggregateCollector collects the aggregate calls of one query.
 type aggregation struct {
 	binder *Binder
 	calls  []*expr.Aggregate
-	known  map[string]int // by encoding
-	// groupings are the arguments of calls of GROUPING; column groupingBase+i stands for one.
+	known  map[string]int // index into calls, keyed by the encoded call
+	// groupings holds the query's GROUPING calls. Column groupingBase+i is the placeholder for groupings[i].
 	groupings []grouping
 }
 
-// aggregate binds a call of an aggregate: what stands for it is a column.
+// aggregate binds an aggregate call and returns the placeholder column for its value.
 func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if len(e.OrderBy) > maxResultColumns {
 		return nil, errTooManyColumns()
 	}
 	inner := &Clause{Name: p.Name, Scope: p.Scope, inside: true, aggregates: p.aggregates}
-	known, again := p.Scope.captured(), b.copiesOfWith // what a query of WITH knows of outer rows is no argument
+	known, again := p.Scope.captured(), b.copiesOfWith // outer references of a rebound WITH query are not arguments
 	args, err := b.exprs(e.Args, inner)
 	if err != nil {
 		return nil, err
@@ -91,8 +92,8 @@ func (b *Binder) aggregate(e *ast.Call, p *Clause) (expr.Expr, error) {
 	return x, nil
 }
 
-// newAggregate calls an aggregate. As PostgreSQL does, it looks for what is named WITHIN GROUP by
-// all arguments, and says then what it is not.
+// newAggregate resolves an aggregate call. Like PostgreSQL, it looks up a function called with WITHIN GROUP by its
+// direct and ORDER BY arguments together, and only then reports that the function is of the wrong kind.
 func newAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, filter expr.Expr) (*expr.Aggregate, error) {
 	switch {
 	case !e.WithinGroup:
@@ -115,7 +116,7 @@ func newAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, fi
 	return nil, pgerror.New(pgerror.WrongObjectType, "WITHIN GROUP specified, but %s is not an aggregate function", e.Name)
 }
 
-// withoutOrder is the error of an ordered-set aggregate without WITHIN GROUP.
+// missingWithinGroupError returns the error for an ordered-set aggregate that is called without WITHIN GROUP.
 func (b *Binder) withoutOrder(e *ast.Call, p *Clause) error {
 	args, err := b.exprs(e.Args, p)
 	if err != nil {
@@ -131,8 +132,8 @@ func (b *Binder) withoutOrder(e *ast.Call, p *Clause) error {
 	return pgerror.New(pgerror.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", e.Name).At(e.Position())
 }
 
-// ofOuterRows reports whether all that an aggregate reads is of rows outside of the query: it is one of
-// the query around it then.
+// readsOnlyOuterColumns reports whether args reference columns of an outer query and none of the current query. An
+// aggregate with such arguments belongs to the outer query.
 func ofOuterRows(args []expr.Expr) bool {
 	outer, own := false, false
 	for _, x := range args {
@@ -149,7 +150,7 @@ func ofOuterRows(args []expr.Expr) bool {
 	return outer && !own
 }
 
-// add returns the column that stands for an aggregate. Equal calls share one.
+// add registers an aggregate call and returns its placeholder column. Identical calls share a column.
 func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
 	key := string(expr.AppendAggregate(g.binder.Context, nil, a))
 	i, ok := g.known[key]
@@ -164,7 +165,7 @@ func (g *aggregation) add(a *expr.Aggregate) expr.Expr {
 	return expr.NewColumn(aggregateBase+i, ofRows(a.Type(), a.Args), a.Fn.Name)
 }
 
-// nullsFirst is where NULLs go: by default they are greater than all values.
+// nullsFirst reports whether a sort key puts NULLs first. By default NULL sorts as larger than any other value.
 func nullsFirst(o ast.SortItem) bool {
 	switch o.Nulls {
 	case ast.NullsFirst:

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// arbiter finds the unique key that the conflict target means.
+// arbiter resolves the ON CONFLICT target to the unique keys that detect the conflict.
 func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 	n.reads = c.Constraint != "" || len(c.Target) > 0
 	if c.Constraint != "" {
@@ -44,7 +44,8 @@ func (n *inserter) arbiter(p *plan.Insert, c *ast.OnConflict) error {
 	return n.infer(p, c)
 }
 
-// infer finds the unique keys by their columns and expressions, and by the condition of a partial index.
+// inferArbiters finds the unique keys that match the conflict target's columns, expressions and partial index
+// predicate.
 func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 	var columns []int
 	var values []expr.Expr
@@ -56,7 +57,7 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 		if t.Expr == nil {
 			i, err := n.target.column(ast.Ident{Pos: t.Pos, Name: t.Column})
 			if err != nil {
-				// PostgreSQL reads the target as an expression, and says so.
+				// PostgreSQL parses the target as an expression, so its error does not name the table.
 				return pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", t.Column).At(t.Position())
 			}
 			if !slices.Contains(columns, i) {
@@ -89,7 +90,7 @@ func (n *inserter) infer(p *plan.Insert, c *ast.OnConflict) error {
 			return err
 		}
 	}
-	if x, ok := n.table.UniqueKey(columns); ok && x == nil && len(values) == 0 { // no index finds a row that the primary key does not
+	if x, ok := n.table.UniqueKey(columns); ok && x == nil && len(values) == 0 { // the primary key matches; no index could find another conflict
 		return nil
 	}
 	for i := range n.table.Indexes {

@@ -12,7 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// part binds column[index] = value, or column[from:to] = array. Several parts of a column can be set, one after the other.
+// assignSubscript binds column[index] = value or column[from:to] = array. Several subscripted assignments to one
+// column are applied in order.
 func (a *assigner) part(name ast.Ident, part []ast.Index, value ast.Expr) error {
 	i, err := a.target.column(name)
 	if err != nil {
@@ -53,7 +54,7 @@ func isSlice(part []ast.Index) bool {
 	return slices.ContainsFunc(part, func(p ast.Index) bool { return p.Slice })
 }
 
-// partType is the type of a part of a column.
+// subscriptType returns the type of the element or slice of column c that the subscripts select.
 func partType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.Type, error) {
 	elem, array := c.Type.Elem()
 	switch {
@@ -68,7 +69,8 @@ func partType(c *catalog.Column, name ast.Ident, part []ast.Index) (datum.Type, 
 	return elem, nil
 }
 
-// withPart is the value whole of a column, in which x, that value was bound to, takes the place of a part.
+// subscriptAssignment returns an expression for the column value whole with the subscripted element or slice
+// replaced by x. value is the syntax node that x was bound from.
 func (b *Binder) withPart(c *catalog.Column, name ast.Ident, part []ast.Index, whole, x expr.Expr, value ast.Node, place *Clause) (expr.Expr, error) {
 	elem, err := partType(c, name, part)
 	if err != nil {

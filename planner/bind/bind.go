@@ -18,86 +18,90 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// Config is what a statement is bound against.
+// Config holds the catalog, session state and callbacks that a statement is bound against.
 type Config struct {
 	Catalog *catalog.Snapshot
-	// Policies check placements; needed for CREATE TABLE, ALTER TABLE and statements about
-	// policies.
+	// PlacementPolicies validates table placements. It is required for CREATE TABLE, ALTER TABLE and
+	// CREATE/ALTER/DROP PLACEMENT POLICY.
 	Policies Policies
-	// Params are the types that the client declared for its parameters; the zero
-	// Type and datum.Unknown are inferred, and there may be more or fewer.
+	// Params holds the parameter types that the client declared. Entries that are the zero Type or datum.Unknown
+	// are inferred. The list may be longer or shorter than the statement needs.
 	Params []datum.Type
-	// NoParams refuses parameters: those of a simple query have no values.
+	// NoParams rejects parameter references. It is set for the simple query protocol, which cannot supply values.
 	NoParams bool
-	// Format holds the settings that literals are read with; nil means UTC and
-	// PostgreSQL's defaults.
+	// Format holds the settings used to parse literals. If it is nil, UTC and PostgreSQL's defaults apply.
 	Format *datum.Format
-	// Session evaluates the DEFAULT now() and its like of a column that is added,
-	// for the objects that are there; nil refuses such a column with 0A000.
+	// Session evaluates session-dependent defaults, such as now(), for the existing rows when a column is added. If
+	// it is nil, adding such a column fails with SQLSTATE 0A000.
 	Session *expr.Session
-	// Notice tells the client what to think of while a plan is made, and not again where this is kept; nil: nobody is told.
+	// Notice sends a notice to the client during planning. Notices are not repeated when a cached plan is reused.
+	// If Notice is nil, they are discarded.
 	Notice func(plan.Notice)
-	// Reserve asks for the memory that its value takes, as expr.Env has it.
+	// Reserve reserves memory for values that are computed during binding. See expr.Env.Reserve.
 	Reserve func(bytes int64) error
-	// Grow asks for memory that planning takes beyond what the statement's text tells; nil: there is no bound.
+	// ReservePlanMemory reserves planning memory beyond the estimate based on the statement text. If it is nil,
+	// there is no limit.
 	Grow func(bytes int64) error
-	// Turns are what it waits for where it takes long to compute, as expr.Env has them.
+	// TimeSlices makes long computations share the CPU with other statements. See expr.Env.Turns.
 	Turns *turns.Turns
-	// Database is the name that a three-part name may begin with; empty allows any.
+	// Database is the database name that a three-part name must start with. If it is empty, any name is accepted.
 	Database string
-	// FirstDatabase is the name of the one that nobody has made, for sessions of the others.
+	// InitialDatabase is the name of the database that the cluster started with. Sessions connected to other
+	// databases need it to recognize that name.
 	FirstDatabase string
-	// Path are the schemas that names without one are looked up in, in this order, and Target is
-	// where what is made without one goes; 0: nowhere. No Path means public alone.
+	// SearchPath lists the schemas in which unqualified names are looked up, in order; nil means pg_catalog and
+	// public. CreationSchema is the schema for new objects with unqualified names, or 0 if there is none.
 	Path   []object.OID
 	Target object.OID
-	// Temporary is the name of the schema that pg_temp stands for; it need not exist.
+	// TempSchema is the name of the schema that pg_temp refers to. The schema need not exist yet.
 	Temporary string
-	// Cursor says that the query is one of DECLARE.
+	// Cursor is true if the query belongs to a DECLARE CURSOR statement.
 	Cursor bool
-	// User is who executes, SessionUser whose session it is, and Role the number of the role that the
-	// statement acts as: what it makes is that role's.
+	// User is the current user and SessionUser is the session user. Role is the ID of the role that the statement
+	// runs as, which owns any objects that the statement creates.
 	User, SessionUser string
 	Role              object.RoleID
-	// NoRowSecurity refuses a statement that row level security would hide rows from.
+	// NoRowSecurity makes the statement fail if row-level security would filter its rows (row_security = off).
 	NoRowSecurity bool
-	// Rows is about how many rows a table has, if that is known; nil: of none. Joins are planned by it.
+	// Rows returns a table's estimated row count, which is used for join planning. If Rows is nil, no counts are
+	// known.
 	Rows func(*catalog.Table) (rows int64, known bool)
-	// Statistics, Peek and Disabled are those of optimize.Planner.
+	// Statistics, Peek and Disabled are passed on to optimize.Planner.
 	Statistics func(*catalog.Table) *statistics.Table
 	Peek       func(*expr.Param) (datum.Datum, bool)
 	Disabled   optimize.Disabled
-	// Sampled is that of a plan.Plan with joins.
+	// StatisticsVersion identifies the statistics in use. It is recorded in plans that contain joins.
 	Sampled uint64
-	// Parse reads a statement: conditions of policies that have subqueries are kept as text.
+	// Parse parses SQL text stored in the catalog: view queries, and row security policy conditions that contain
+	// subqueries.
 	Parse func(ctx context.Context, text string) (ast.Statement, error)
-	// Setting reads a SET that is kept for sessions to come: the parameter's name, and its value
-	// if it has one.
+	// ParseSetting validates a SET clause that is stored as a default for future sessions. It returns the
+	// parameter's name and its value, if there is one.
 	Setting func(*ast.Set) (name, value string, err error)
 }
 
-// Policies knows the placement policies.
+// PlacementPolicies validates the use of placement policies in DDL.
 type Policies interface {
-	// Placement checks a policy's name and options for a table whose columns and
-	// key are complete, and returns the placement: with Static and Columns where
-	// homes follow from the key. An error says what is wrong and what is allowed. It may
-	// wait for a program.
+	// Placement validates a placement policy's name and options for t, whose columns and primary key must be
+	// complete, and returns the resulting placement. Static and Columns are set in the result if a row's partition
+	// follows from its key. An error explains what is wrong and which values are allowed. Placement may block on a
+	// call to a plugin.
 	Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error)
-	// Builtin reports whether a policy is built in: its name is taken.
+	// Builtin reports whether policy is the name of a built-in placement policy. Such names are reserved.
 	Builtin(policy string) bool
-	// Fallback checks that a policy can place a table's objects where the table's own
-	// does not: it is built in, and static for the table, whose Placement is complete.
+	// Fallback checks that policy can place t's rows when t's own placement policy does not. A fallback must be
+	// built in and static for t. t.Placement must be complete.
 	Fallback(t *catalog.Table, policy string) error
 }
 
-// Statement binds one statement, but for schema changes: these are bound by package define. It waits, within
-// ctx, only for Config.Parse, and ends soon after ctx.
+// Statement binds and plans one statement other than DDL, which package define handles. It blocks only in
+// Config.Parse, and returns soon after ctx is canceled.
 func Statement(ctx context.Context, stmt ast.Statement, c Config) (*plan.Plan, error) {
 	b := New(ctx, c)
 	return b.Finish(b.Statement(ctx, stmt))
 }
 
-// Finish completes a plan when everything is bound; err is that of binding it.
+// Finish optimizes and completes p after the whole statement is bound. err is the error from binding, if any.
 func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 	if err == nil {
 		err = b.finish(p)
@@ -106,15 +110,15 @@ func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 		return nil, b.Config.Catalog.NameTypes(err)
 	}
 	for i := range p.Columns {
-		if t := &p.Columns[i].Type; t.Is(datum.Record) || t.Is(datum.RecordArray) { // see rowTypes
+		if t := &p.Columns[i].Type; t.Is(datum.Record) || t.Is(datum.RecordArray) { // see rowTypeRegistry
 			t.Mod = -1
 		}
 	}
 	return p, nil
 }
 
-// Deferred reports whether a statement is bound when it is executed and not
-// before: it has neither parameters nor a result that binding would describe.
+// BindsAtExecution reports whether stmt is bound when it is executed rather than when it is prepared. Such a
+// statement has no parameters or result columns for binding to describe.
 func Deferred(stmt ast.Statement) bool {
 	switch s := stmt.(type) {
 	case *ast.Select, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Move, *ast.ShowPlacementHistory:
@@ -125,8 +129,8 @@ func Deferred(stmt ast.Statement) bool {
 	return true
 }
 
-// New begins to bind a statement: names are looked up, and expressions bound, for the plan that Finish
-// completes.
+// New returns a Binder for one statement. Use it to resolve names and bind expressions, then call Finish to
+// complete the plan.
 func New(ctx context.Context, c Config) *Binder {
 	b := &Binder{Config: c, params: c.paramTypes(), where: make(map[*expr.Column]int)}
 	if c.Format != nil {
@@ -140,19 +144,20 @@ func New(ctx context.Context, c Config) *Binder {
 	return b
 }
 
-// Env is for what is evaluated while the statement is bound, with the statement's deadline and memory.
+// Env returns the environment for evaluating expressions during binding. It applies the statement's deadline and
+// memory limit.
 func (b *Binder) Env() *expr.Env {
 	c := &b.Config
 	return &expr.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, Turns: c.Turns}
 }
 
-// literalMeter ends the reading of a long literal with its statement.
+// literalMeter interrupts the parsing of a long literal when the statement is canceled.
 type literalMeter struct{ binder *Binder }
 
 // Spend implements datum.Meter.
 func (m literalMeter) Spend(int64) error { return m.binder.Interrupted() }
 
-// constant asks for the memory of a literal that may take much more than its text.
+// reserveConstant reserves memory for a literal whose value may be much larger than its text.
 func (b *Binder) constant(bytes int64) error {
 	b.constants += bytes
 	if b.Config.Reserve == nil {
@@ -161,89 +166,98 @@ func (b *Binder) constant(bytes int64) error {
 	return b.Config.Reserve(bytes)
 }
 
-// Binder is the state of binding one statement.
+// Binder holds the state for binding one statement.
 type Binder struct {
-	Context        context.Context // of the call of Statement
-	nodes          int             // expressions that were bound
-	views          int             // that were
-	members        int             // of grouping sets, see countSet
+	Context        context.Context // the context passed to New or Statement
+	nodes          int             // number of expressions bound so far
+	views          int             // number of views expanded so far
+	members        int             // total size of all grouping sets; see countSet
 	folder         expr.Folder
 	Config         Config
 	params         *expr.ParamTypes
 	rowTypes       rowTypes
-	format         datum.Format // of literals
-	constants      int64        // see constant
-	depth, deepest int          // of expressions; see nest
-	grown, granted int64        // see grow
+	format         datum.Format // settings used to parse literals
+	constants      int64        // memory reserved by reserveConstant
+	depth, deepest int          // current and deepest expression nesting; see checkNesting
+	grown, granted int64        // planning memory counted and reserved; see countMemory
 	literals       *expr.Literals
 	tables         []*catalog.Table
 	definitions    []catalog.DefinitionRef
 	needs          []catalog.Need
-	// securedTables are those of tables that have row level security.
+	// securedTables lists the statement's tables that have row-level security enabled.
 	securedTables []*catalog.Table
-	// rowsHidden holds the tables in which row security hides rows from the statement.
+	// rowsHidden holds the tables in which row-level security hides rows from the statement.
 	rowsHidden map[object.OID]bool
-	// ownerSecured says that row level security was asked for the owner of a view, who may change.
+	// rowSecurityByOwner is true if row-level security was evaluated for a view's owner. The owner can change, so
+	// the plan must not be cached.
 	ownerSecured bool
-	// naming is set while a condition of a policy is bound, conditions are those that were, and
-	// expanding the tables whose conditions are being bound now.
+	// storedNames is set while a view query or a row security condition is being bound. policyConditions caches the
+	// row security conditions bound so far. expanding is the stack of views and tables whose stored text is
+	// currently being bound.
 	naming      *naming
 	conditions  map[boundCondition]expr.Expr
 	expanding   []*catalog.Table
-	relabelling *relabelling // nil as a rule
-	// filled is the table that CREATE TABLE AS has made. Its query does not find it: the name may mean another one there.
+	relabelling *relabelling // nil unless an enum label is being renamed
+	// fillTarget is the table that CREATE TABLE AS has just created. It is hidden from the statement's query, in
+	// which the same name may refer to another table.
 	filled *catalog.Table
-	// owner is the view whose owner reads what is bound now, and readers the views of tables; 0: none.
+	// ownerView is the view whose owner's privileges apply to the text being bound, or 0 if the current role's
+	// apply. tableOwnerViews records that view for each table that is read through one.
 	owner    object.OID
 	readers  map[*logical.Table]object.OID
-	schemas  []catalog.SchemaRef // that names say
-	Passed   []catalog.Name      // see plan.Plan.Passed
+	schemas  []catalog.SchemaRef // schemas named in qualified names
+	Passed   []catalog.Name      // names not found earlier in the search path; see plan.Plan.Passed
 	hidden   []plan.Hidden
 	hiddenAt expr.Index
-	// where are the positions of columns, for errors that are found late.
+	// columnPositions maps column references to their positions in the statement text, for errors that are detected
+	// later.
 	where map[*expr.Column]int
-	// viewLocks is the privilege that FOR UPDATE needs on each view in FROM.
+	// viewLocks holds, for each view in FROM, the privilege that FOR UPDATE requires on it.
 	viewLocks map[*logical.Subquery]catalog.Need
-	// changes says that WITH has statements that change data: a query finds the rows of all then.
+	// hasModifyingCTE is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE
+	// finds its rows with a query.
 	changes bool
-	// checking says that the view which is written through, or one above it, has CHECK OPTION.
+	// hasCheckOption is true if the view being written through, or a view above it, has a CHECK OPTION.
 	checking  bool
-	merging   bool       // the statement is MERGE
-	mergeJoin *mergeJoin // its source, if that is a join without a name
-	with      *withScope // the queries of WITH that names can mean here; nil: none
-	steps     int        // references to what differs in each step of a recursive query
-	// bindsAgain is set within bindAgain, copiesOfWith counts its calls, and boundAgain the expressions that it has bound.
+	merging   bool       // the statement is a MERGE
+	mergeJoin *mergeJoin // the MERGE source, if it is a join without an alias
+	with      *withScope // the WITH queries in scope, or nil
+	steps     int        // counts references to rows that vary between recursive iterations
+	// cteRebinds counts the calls of rebindCTE, and rebindingCTE is true during such a call. reboundExprs counts
+	// the expressions that those calls have bound.
 	copiesOfWith int
 	bindsAgain   bool
 	boundAgain   int
-	// unrecursive is the part of a query that is being bound, where a recursive one cannot refer to itself; "": none.
+	// recursionBarredBy names the construct being bound if it may not contain a recursive self-reference, for
+	// example "an outer join". Otherwise it is empty.
 	unrecursive string
 	queries     []planned
-	meanings    *Meanings // nil: nobody wants them
-	// optimizer plans the queries when all types are known. Its programs are those of the
-	// plan, which are encoded last.
+	meanings    *Meanings // nil unless the caller asked for QueryBindings
+	// optimizer plans the queries once all types are known. It also collects the plan's pushed-down expressions,
+	// which are encoded last.
 	optimizer optimize.Planner
-	// Drops says that the statement drops the tables that it names: they may be what another session has left.
+	// IsDrop is true if the statement drops the tables that it names. It may then name temporary tables that
+	// another session left behind.
 	Drops bool
 }
 
-// planned is a query and the place of the stage that answers it.
+// pendingQuery is a bound query that awaits optimization, with the location at which to store its plan stage.
 type planned struct {
 	query *logical.Select
 	stage *plan.Stage
 }
 
-// plan has the stages of a query made when the statement is bound.
+// deferPlanning queues q for optimization after the whole statement is bound. The result is stored in *stage.
 func (b *Binder) plan(stage *plan.Stage, q *logical.Select) {
 	b.queries = append(b.queries, planned{q, stage})
 }
 
-// program has a program encoded when the statement is planned.
+// registerPushdown queues a pushed-down expression to be encoded after the statement is planned.
 func (b *Binder) program(p *plan.Program) {
 	b.optimizer.Programs = append(b.optimizer.Programs, p)
 }
 
-// Statement binds a statement that does not change the schema.
+// Statement binds a statement other than DDL. The caller must pass the result to Finish.
 func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
 	switch s := stmt.(type) {
 	case *ast.Select:
@@ -300,7 +314,8 @@ func (b *Binder) explain(ctx context.Context, s *ast.Explain) (*plan.Plan, error
 	}, nil
 }
 
-// finish completes a plan when everything is bound.
+// finish optimizes the pending queries, folds constants, encodes pushed-down expressions and records the plan's
+// dependencies.
 func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.params.Finish(); err != nil {
 		return err
@@ -320,14 +335,15 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	queried.NoteEntries()
 	p.LocksRows, p.ReadsEntries = p.Executed().LocksRows, p.Executed().ReadsEntries
-	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // the optimizer may have given up looking for a better plan
+	if len(b.optimizer.Programs) > 0 && b.Context.Err() != nil { // cancellation may have cut the optimizer's search short
 		return context.Cause(b.Context)
 	}
 	if err := b.fold(queried); err != nil {
 		return err
 	}
 	p.ConstantBytes = b.constants + b.folder.Made
-	// Those of queries within others come behind these, and what they need is computed before.
+	// Iterate backward: the pushed-down expressions of subqueries follow those of their outer queries, but their
+	// hidden parameters must be computed first.
 	for _, prog := range slices.Backward(b.optimizer.Programs) {
 		if err := b.hide(prog); err != nil {
 			return err
@@ -341,7 +357,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	}
 	p.Params, p.Places, p.Inputs = b.params.Types(), b.params.Places(), b.params.Inputs()
 	p.Tables, p.Needs, p.Schemas, p.Passed, p.Definitions = b.tables, b.needs, b.schemas, b.Passed, b.definitions
-	p.Hidden, p.GrownBytes = b.hidden, b.grown/2 // the rest is garbage
+	p.Hidden, p.GrownBytes = b.hidden, b.grown/2 // about half is garbage once planning ends
 	if b.optimizer.Joins {
 		p.Sampled = b.Config.Sampled
 	}
@@ -351,12 +367,12 @@ func (b *Binder) finish(p *plan.Plan) error {
 	p.Cacheable = p.Cacheable && !b.literals.ReadNow() && !b.ownerSecured
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.Params, e.Plan.Hidden, e.Plan.Estimates = p.Params, p.Hidden, b.optimizer.Estimates
-		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // hidden parameters may be of them
+		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // hidden parameters may refer to them
 	}
 	return nil
 }
 
-// At puts a position on an error that has none.
+// At attaches n's position to err, unless err already has a position.
 func At(err error, n ast.Node) error {
 	if e := pgerror.As(err); e != nil && n != nil {
 		e.At(n.Position())

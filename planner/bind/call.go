@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// call binds a call of a function or an aggregate.
+// call binds a call of a function, aggregate or window function.
 func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	if e.Variadic {
 		if same := withoutVariadic(e); same != nil {
@@ -46,7 +46,7 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 		return b.aggregate(e, p)
 	case expr.IsWindowFunction(e.Name):
 		return nil, pgerror.New(pgerror.WrongObjectType, "window function %s requires an OVER clause", e.Name).At(e.Position())
-	case strings.HasPrefix(e.Name, "jsonb_path_") && strings.HasSuffix(e.Name, "_tz"): // they compare dates
+	case strings.HasPrefix(e.Name, "jsonb_path_") && strings.HasSuffix(e.Name, "_tz"): // the _tz variants compare dates
 		return nil, pgerror.NotSupported("function %s", e.Name).At(e.Position())
 	}
 	if setReturning(e) {
@@ -74,7 +74,8 @@ func (b *Binder) call(e *ast.Call, p *Clause) (expr.Expr, error) {
 	})
 }
 
-// inputCall is the cast that a call of a type's input function is: uuid_in(x::cstring), int4in(x::cstring). It is nil for other calls.
+// inputFunctionAsCast converts a call of a type's input function, such as uuid_in(x::cstring) or
+// int4in(x::cstring), to the equivalent cast. It returns nil for other calls.
 func inputCall(e *ast.Call) *ast.Cast {
 	if len(e.Args) != 1 || e.Schema != "" && e.Schema != "pg_catalog" || plainCall(e) != nil || e.Over != nil {
 		return nil
@@ -94,13 +95,14 @@ func inputCall(e *ast.Call) *ast.Cast {
 	return &ast.Cast{Pos: e.Pos, X: &ast.Cast{Pos: arg.Pos, X: arg.X, Type: of("text")}, Type: of(name)}
 }
 
-// outParameter tells the arguments that JDBC's {? = call f(?)} has for what f returns. PostgreSQL passes over them, too.
+// isOutParameter reports whether x is the void parameter that JDBC's {? = call f(?)} syntax passes for f's result.
+// PostgreSQL ignores such arguments too.
 func outParameter(x expr.Expr) bool {
 	_, param := x.(*expr.Param)
 	return param && x.Type().Is(datum.Void)
 }
 
-// callForm refuses what no function takes, and puts named arguments into their places.
+// normalizeCall rejects VARIADIC and converts named arguments to positional ones.
 func callForm(e *ast.Call) (*ast.Call, error) {
 	if e.Variadic {
 		return nil, pgerror.NotSupported("VARIADIC").At(e.Position())
@@ -108,11 +110,11 @@ func callForm(e *ast.Call) (*ast.Call, error) {
 	return byPosition(e)
 }
 
-// maxSpread bounds the elements of an array that become arguments.
+// maxVariadicElements limits how many elements of a VARIADIC array are expanded into arguments.
 const maxSpread = 90
 
-// withoutVariadic is what computes the same as a call with VARIADIC: that with the elements of ARRAY[..] as arguments, or a
-// function of an array; nil: there is none.
+// rewriteVariadic returns an expression without VARIADIC that is equivalent to e, or nil if there is none. It
+// either passes the elements of ARRAY[...] as separate arguments or substitutes a function that takes an array.
 func withoutVariadic(e *ast.Call) ast.Expr {
 	call := *e
 	call.Variadic = false
@@ -145,8 +147,8 @@ func withoutVariadic(e *ast.Call) ast.Expr {
 	return nil
 }
 
-// typeCalled finds the type of a call like date('2024-02-29'), which reads the literal as the type does, whatever
-// functions there are of the name.
+// functionStyleCastType returns the type named by a call such as date('2024-02-29'). Such a call parses the literal
+// as that type, even if functions of the same name exist.
 func typeCalled(e *ast.Call) (datum.Type, bool) {
 	if len(e.Args) != 1 || e.Schema != "" || e.Name == "char" {
 		return datum.Type{}, false
@@ -158,7 +160,8 @@ func typeCalled(e *ast.Call) (datum.Type, bool) {
 	return t, err == nil
 }
 
-// plainCall refuses what only aggregates take.
+// rejectAggregateSyntax returns an error if e uses syntax that only aggregates accept: *, DISTINCT, ORDER BY or
+// FILTER.
 func plainCall(e *ast.Call) error {
 	what := ""
 	switch {
@@ -179,7 +182,7 @@ func plainCall(e *ast.Call) error {
 	return pgerror.New(pgerror.WrongObjectType, "%s specified, but %s is not an aggregate function", what, e.Name).At(e.Position())
 }
 
-// value binds a value that is spelled as a bare word.
+// valueFunction binds an SQL value function that is written without parentheses, such as current_date.
 func (b *Binder) value(e *ast.Value) (expr.Expr, error) {
 	name := e.Name
 	switch name {
@@ -220,8 +223,8 @@ func (b *Binder) cast(e *ast.Cast, p *Clause) (expr.Expr, error) {
 	return b.ofDomain(x, domain)
 }
 
-// castOperand binds what is cast. The elements of ARRAY[...]::type[] are cast one
-// by one, as in PostgreSQL, so that literals are read as what they become.
+// castOperand binds the operand of a cast. As in PostgreSQL, the elements of ARRAY[...]::type[] are cast
+// individually, so literals are parsed directly as the element type.
 func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *Clause) (expr.Expr, error) {
 	a, ok := e.(*ast.Array)
 	elem, isArray := t.Elem()
@@ -235,7 +238,7 @@ func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *Clause) (expr.Expr, er
 			return nil, err
 		}
 		if _, inner := x.(*ast.Array); inner || list[i].Type().IsArray() {
-			elem = t // an array of arrays has one dimension more
+			elem = t // nested arrays form a multidimensional array
 		}
 	}
 	for i, x := range list {
@@ -251,7 +254,7 @@ func (b *Binder) castOperand(e ast.Expr, t datum.Type, p *Clause) (expr.Expr, er
 	return x, At(err, a)
 }
 
-// castTo casts what was bound of operand; n is where the cast stands.
+// castTo casts x, the bound form of operand, to type t. n is the cast's syntax node, used for error positions.
 func (b *Binder) castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 	if !expr.CanCoerce(x.Type(), t, expr.Explicit) {
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", x.Type().WithMod(-1), t.WithMod(-1)).At(n.Position())

@@ -9,13 +9,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// setOperators are those of the syntax tree.
+// setOperators maps the syntax tree's set operators to plan operators and their SQL keywords.
 var setOperators = map[ast.SetOp]struct {
 	op   plan.SetOperator
 	word string
 }{ast.Union: {plan.Union, "UNION"}, ast.Intersect: {plan.Intersect, "INTERSECT"}, ast.Except: {plan.Except, "EXCEPT"}}
 
-// setOperation binds UNION, INTERSECT and EXCEPT as what a query reads.
+// setOperation binds UNION, INTERSECT or EXCEPT and makes the result the row source of sel.
 func (b *Binder) setOperation(s *ast.Select, sel *selection, l *level) error {
 	around, word := b.unrecursive, setOperators[s.Op].word
 	defer func() { b.unrecursive = around }()
@@ -36,7 +36,7 @@ func (b *Binder) setOperation(s *ast.Select, sel *selection, l *level) error {
 	return b.combine(s, sel, left, right, l)
 }
 
-// combine makes a query of the two sides of a set operation.
+// combineSetOperands fills in sel from the two bound operands of a set operation.
 func (b *Binder) combine(s *ast.Select, sel, left, right *selection, l *level) (err error) {
 	o := setOperators[s.Op]
 	if len(left.items) != len(right.items) {
@@ -79,7 +79,8 @@ func (b *Binder) combine(s *ast.Select, sel, left, right *selection, l *level) (
 	return nil
 }
 
-// typed is a query whose columns are of the given types. What a DISTINCT compares keeps its own.
+// coerceOutput returns sel's query with its output columns coerced to the given types. If sel has DISTINCT, the
+// coercion happens in an outer query, so that DISTINCT still compares the original types.
 func (b *Binder) typed(sel *selection, types []datum.Type, word string) (*logical.Select, error) {
 	outer := sel
 	for i := range sel.items {

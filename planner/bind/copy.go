@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// copy binds COPY: an INSERT of what the client sends, or a query whose rows go to it as data.
+// copy binds COPY. COPY FROM becomes an INSERT of the rows that the client sends. COPY TO becomes a query whose
+// rows are sent to the client as copy data.
 func (b *Binder) copy(ctx context.Context, s *ast.Copy) (*plan.Plan, error) {
 	o, err := readCopyOptions(s)
 	if err != nil {
@@ -36,7 +37,7 @@ func (b *Binder) copy(ctx context.Context, s *ast.Copy) (*plan.Plan, error) {
 	return p, nil
 }
 
-// copyTo binds the query whose rows are sent.
+// copyTo binds the query that produces the rows of COPY TO.
 func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	query := s.Query
 	if query == nil {
@@ -78,11 +79,12 @@ func (b *Binder) copyTo(ctx context.Context, s *ast.Copy, c *plan.Copy) (*plan.P
 	return p, nil
 }
 
-// copiedColumns are the columns that COPY is about; nil: all. Generated ones are never among them.
+// copiedColumns returns the columns that COPY reads or writes, or nil for all columns. Generated columns are never
+// included.
 func (b *Binder) copiedColumns(s *ast.Copy) ([]ast.Ident, error) {
 	t, err := b.Lookup(s.Table)
 	if err != nil || t.Table == nil || !slices.ContainsFunc(t.Table.Columns, func(c catalog.Column) bool { return c.Generated != nil }) {
-		return s.Columns, nil // who reads or writes it says what is wrong
+		return s.Columns, nil // a failed lookup is repeated and reported later
 	}
 	for _, name := range s.Columns {
 		if slices.ContainsFunc(t.Table.Columns, func(c catalog.Column) bool { return c.Generated != nil && c.Name == name.Name }) {
@@ -143,8 +145,9 @@ func (b *Binder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	return &plan.Plan{Root: n}, nil
 }
 
-// copyWhere binds WHERE, which sees the row as it will be; it is evaluated before that is computed,
-// so what would differ then cannot be named.
+// copyWhere binds the WHERE clause of COPY FROM. The clause refers to the row as it will be stored, but is
+// evaluated before that row is computed. It therefore cannot reference generated columns or columns with volatile
+// defaults.
 func (b *Binder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr.Expr, error) {
 	r, err := b.tableRelation(t, &ast.Table{Pos: s.Table.Pos, Name: s.Table}, 0)
 	if err != nil {
@@ -167,7 +170,7 @@ func (b *Binder) copyWhere(s *ast.Copy, t *catalog.Table, row []expr.Expr) (expr
 				WithDetail("Column %q is a generated column.", column.Name)
 		}
 		if column.Index >= len(row) || row[column.Index] == nil || expr.VolatilityOf(row[column.Index]) == expr.Volatile {
-			return nil, pgerror.NotSupported("column %q, whose value is made for each row, in the WHERE of COPY", column.Name)
+			return nil, pgerror.NotSupported("column %q, whose value is generated for each row, in a COPY FROM WHERE condition", column.Name)
 		}
 		return row[column.Index], nil
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// copyOptions are the options of COPY while they are checked. Texts are nil where nothing was written.
+// copyOptions holds the options of COPY during validation. A string pointer is nil if its option was not specified.
 type copyOptions struct {
 	copydata.Options
 	from                           bool
@@ -18,7 +18,8 @@ type copyOptions struct {
 	force                          map[string]*ast.CopyOption
 }
 
-// readCopyOptions checks the options of a COPY, all but the columns that they name, as PostgreSQL does.
+// readCopyOptions validates the options of a COPY as PostgreSQL does. Column names in the options are checked
+// later, by copyOptions.columns.
 func readCopyOptions(s *ast.Copy) (*copyOptions, error) {
 	o := &copyOptions{from: s.From, force: map[string]*ast.CopyOption{}}
 	seen := map[string]bool{}
@@ -69,7 +70,7 @@ func (o *copyOptions) read(option *ast.CopyOption) error {
 		return text(&o.quote)
 	case "escape":
 		return text(&o.escape)
-	case "freeze": // rows are as they would be later at once
+	case "freeze": // accepted, but has no effect
 		if _, ok := copyBoolean(option); !ok {
 			return pgerror.New(pgerror.SyntaxError, "freeze requires a Boolean value")
 		}
@@ -124,7 +125,7 @@ func (o *copyOptions) readHeader(option *ast.CopyOption) error {
 	return nil
 }
 
-// check checks what options demand of each other, and fills in defaults.
+// check rejects invalid combinations of options and fills in defaults.
 func (o *copyOptions) check() error {
 	unsupported := func(message string) error { return pgerror.New(pgerror.FeatureNotSupported, "%s", message) }
 	invalid := func(message string) error { return pgerror.New(pgerror.InvalidParameterValue, "%s", message) }
@@ -189,7 +190,7 @@ func (o *copyOptions) check() error {
 	return nil
 }
 
-// columns finds the columns that FORCE options name.
+// columns resolves the column lists of FORCE_QUOTE, FORCE_NOT_NULL and FORCE_NULL.
 func (o *copyOptions) columns(c *plan.Copy) error {
 	for name, into := range map[string]*[]bool{
 		"force_quote": &c.Options.ForceQuote, "force_not_null": &c.Options.ForceNotNull, "force_null": &c.Options.ForceNull,

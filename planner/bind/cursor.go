@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// positions adds the primary keys of the tables that a cursor can be changed through to the columns of its query, and
-// says where they are: WHERE CURRENT OF finds a row by them.
+// addCursorKeys appends to a cursor's output the primary key of each table that can be updated through the cursor,
+// and returns the positions of those keys. WHERE CURRENT OF uses them to find the row.
 func (sel *selection) positions(q *logical.Select) (list []plan.Position) {
-	tables := sel.from.scope.relations // of several, those that FOR UPDATE locks
+	tables := sel.from.scope.relations // in a join, only tables locked by FOR UPDATE qualify
 	if len(q.Output) == 0 || sel.combined || q.Grouped || q.Distinct || sel.series != nil || len(sel.windows.calls) > 0 {
 		return nil
 	}
@@ -30,7 +30,8 @@ func (sel *selection) positions(q *logical.Select) (list []plan.Position) {
 	return list
 }
 
-// current is the condition WHERE CURRENT OF: the row has the primary key of the one that the cursor stands on.
+// currentOfCondition binds WHERE CURRENT OF as a comparison of the primary key with the key of the cursor's current
+// row.
 func (w *written) current(c *ast.CurrentOf) (x expr.Expr, err error) {
 	if len(w.views) > 0 {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WHERE CURRENT OF on a view is not implemented")

@@ -1,26 +1,26 @@
-// Package bind gives a statement its meaning: it looks names up in the catalog,
-// infers types, and has planner/optimize decide how it is answered. Statements that change
-// the schema are bound by planner/define, which uses a Binder for names and expressions.
+// Package bind performs semantic analysis of a parsed statement. It resolves names against the catalog, infers
+// types, and calls planner/optimize to produce a plan. DDL is bound by planner/define, which uses a Binder for
+// names and expressions.
 //
-//	p, err := bind.Statement(ctx, stmt, bind.Config{Catalog: snapshot, Policies: policies})
+//	p, err := bind.Statement(ctx, stmt, bind.Config{Catalog: snapshot, PlacementPolicies: policies})
 //
-// The result is a plan.Plan for exactly the table versions in the snapshot.
-// Errors are *pgerror.Error with PostgreSQL's codes, texts and positions; what
-// PostgreSQL has and ssmr does not is 0A000 and says what it is.
+// The result is a plan.Plan that is valid only for the table versions in the catalog snapshot. Errors are
+// *pgerror.Error values with PostgreSQL's codes, messages and positions. A PostgreSQL feature that ssmr lacks fails
+// with SQLSTATE 0A000 and a message that names the feature.
 //
-// A plan may be kept by its text and the declared types of its parameters as long
-// as the versions in plan.Plan.Tables and the settings in Config.Format are current:
-// literals are read with these when they are bound, as PostgreSQL does it.
+// A plan may be cached, keyed by the statement text and the declared parameter types. It stays valid as long as the
+// table versions in plan.Plan.Tables and the settings in Config.Format are unchanged. The settings matter because
+// literals are parsed at bind time, as in PostgreSQL.
 //
-// # What goes where
+// # Work done by partitions and by the node
 //
-// A query becomes a logical.Select, of which planner/optimize makes stages once the types of all
-// parameters are known. Functions that ask the session or its clock become hidden parameters then.
-// NOT NULL and CHECK of new rows are the coordinator's (plan.Insert.Build); those of UPDATE and DO
-// UPDATE are the partition's, from its descriptor.
+// A query is bound to a logical.Select. Once the types of all parameters are known, planner/optimize turns it into
+// plan stages, and calls of functions that depend on the session or its clock become hidden parameters. The
+// coordinator checks the NOT NULL and CHECK constraints of inserted rows (plan.Insert.Build). For UPDATE and ON
+// CONFLICT DO UPDATE, the partition checks them against its table descriptor.
 //
-// Deferred tells the statements that are bound when they are executed and not
-// when they are prepared: schema changes, and what only the session understands.
+// BindsAtExecution identifies the statements that are bound when they are executed rather than when they are
+// prepared: DDL, and utility statements that the session handles itself.
 //
-// Binding touches nothing but its arguments and may be done from any goroutine.
+// Binding uses no state other than its arguments and may run on any goroutine.
 package bind

@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Stored encodes an expression of a definition. One that cannot be decoded again is refused: partitions that
-// cannot read a table's definition do not serve it.
+// EncodeStoredExpr encodes an expression for storage in the catalog. It rejects an expression that cannot be
+// decoded again, because partitions do not serve a table whose descriptor they cannot read.
 func Stored(x expr.Expr) ([]byte, error) {
 	encoded := expr.Append(nil, x)
 	if _, err := expr.Decode(encoded); err != nil {

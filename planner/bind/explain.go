@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// ExplainColumns describe the result of an EXPLAIN.
+// ExplainColumns returns the result columns of an EXPLAIN statement.
 func ExplainColumns(s *ast.Explain) []session.Column {
 	x, t := &plan.Explain{Analyze: s.Analyze}, datum.Text
 	if explainOptions(x, s.Options) == nil && x.Format == plan.JSONFormat {
@@ -19,7 +19,7 @@ func ExplainColumns(s *ast.Explain) []session.Column {
 	return []session.Column{{Name: "QUERY PLAN", Type: t}}
 }
 
-// explainOptions reads the options of EXPLAIN (...) beside ANALYZE and VERBOSE.
+// explainOptions applies the options of EXPLAIN (...) other than ANALYZE and VERBOSE to x.
 func explainOptions(x *plan.Explain, list []ast.Option) error {
 	for i := range list {
 		o := &list[i]
@@ -41,7 +41,7 @@ func explainOptions(x *plan.Explain, list []ast.Option) error {
 			}
 		case "summary":
 			x.NoSummary = off
-		case "buffers", "settings": // what they would show is not there
+		case "buffers", "settings": // accepted, but there is nothing to show
 		case "format":
 			switch text {
 			case "text":

@@ -11,36 +11,42 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Clause says what an expression may refer to where it stands.
+// ClauseContext describes the clause in which an expression appears, and thus which names and constructs the
+// expression may use.
 type Clause struct {
-	Name  string // as errors name it: "WHERE"
-	Scope *Scope // nil: no columns
-	// noColumns is the error for a column where there is no scope; nil is 42703.
+	Name  string // the clause's name in error messages, such as "WHERE"
+	Scope *Scope // the visible columns, or nil if there are none
+	// NoColumns is the error for a reference to a column of the current query, in clauses that forbid those. If it
+	// is nil, an unresolved column fails with SQLSTATE 42703.
 	NoColumns *pgerror.Error
-	// aggregates collects aggregate calls; nil refuses them.
+	// aggregates collects aggregate calls. If it is nil, they are rejected.
 	aggregates *aggregation
-	inside     bool // the arguments of an aggregate
-	// windows collects window functions; nil refuses them.
+	inside     bool // true within an aggregate's arguments
+	// windows collects window function calls. If it is nil, they are rejected.
 	windows  *windowing
-	windowed bool // the arguments of a window function
-	// series collects set-returning functions; nil refuses them.
+	windowed bool // true within a window function's arguments
+	// series collects set-returning function calls. If it is nil, they are rejected.
 	series *selectSeries
-	// noParams is the error for a parameter; nil allows them.
+	// NoParams is the error to return for a parameter reference. If it is nil, parameters are allowed.
 	NoParams *pgerror.Error
-	// noQueries is the error for a subquery; nil allows them.
+	// NoSubqueries is the error to return for a subquery. If it is nil, subqueries are allowed.
 	NoQueries *pgerror.Error
-	// KeepsDomains keeps casts to domains that have no conditions: the expression is stored, and they may get some, or be dropped.
+	// KeepsDomains preserves casts to domains that have no constraints. A stored expression needs them, because the
+	// domain may later gain constraints or be dropped.
 	KeepsDomains bool
-	// Sequences collects the literals by which nextval and its kin name sequences, if it is not nil.
+	// Sequences, if not nil, collects the string literals that name sequences in calls of nextval and related
+	// functions.
 	Sequences *[]*ast.Literal
-	// once refuses queries that have to be run for each row. Of IN and EXISTS it makes such that have not.
+	// uncorrelatedOnly requires subqueries that run once per statement rather than once per row. IN and EXISTS are
+	// rewritten into that form if possible.
 	once bool
-	// near is a table whose columns can be mistaken for reachable ones.
+	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
+	// used only for an error hint.
 	near *catalog.Table
 }
 
-// Expr binds an expression. The type of a literal or parameter that nothing
-// decides is still unknown then.
+// Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
+// not yet determined.
 func (b *Binder) Expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	if err := b.step(); err != nil {
 		return nil, err
@@ -56,20 +62,21 @@ func (b *Binder) Expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	return b.expr(e, p)
 }
 
-// maxNesting bounds how deep expressions are nested together with those of the views and the queries of WITH that they read.
-// They are evaluated within one another, and a goroutine whose stack is full ends the process.
+// maxNesting limits the nesting depth of expressions, including the expressions of the views and WITH queries that
+// they read. Evaluation is recursive, and a stack overflow would crash the process.
 const maxNesting = 10_000
 
-// nest notes that what is bound now has so many levels of expressions in it.
+// checkNesting records that the construct being bound adds the given number of nesting levels. It fails if the
+// total exceeds maxNesting.
 func (b *Binder) nest(levels int) error {
 	if b.deepest = max(b.deepest, b.depth+levels); b.depth+levels > maxNesting {
 		return pgerror.New("54001", "stack depth limit exceeded").
-			WithHint("With those of views and of queries of WITH, expressions may be nested %d levels deep.", maxNesting)
+			WithHint("Expressions can be nested at most %d levels deep, including those in views and WITH queries.", maxNesting)
 	}
 	return nil
 }
 
-// levelsOf binds something, and returns how many levels of expressions it has.
+// measureNesting calls bind and returns the nesting depth of the expressions that it bound.
 func (b *Binder) levelsOf(bind func() error) (int, error) {
 	around := b.deepest
 	b.deepest = b.depth
@@ -153,25 +160,26 @@ func (b *Binder) expr(e ast.Expr, p *Clause) (expr.Expr, error) {
 	return nil, b.refused(e)
 }
 
-// step counts the expressions that are bound. A statement of more than expr.MaxNodes could not be sent to a partition.
+// countNode counts one bound expression and checks for cancellation and memory limits. A statement with more than
+// expr.MaxNodes expressions is rejected, because it could not be sent to a partition.
 func (b *Binder) step() error {
 	if b.nodes++; b.nodes > expr.MaxNodes {
-		return pgerror.New("54001", "statement is too complex").WithHint("It may have %d expressions.", expr.MaxNodes)
+		return pgerror.New("54001", "statement is too complex").WithHint("A statement can have at most %d expressions.", expr.MaxNodes)
 	}
 	if err := b.askForGrowth(); err != nil {
 		return err
 	}
 	if b.bindsAgain {
-		b.grow(2 * nodeBytes) // bound, and planned
+		b.grow(2 * nodeBytes) // once for binding, once for planning
 		if b.boundAgain++; b.boundAgain > maxBoundAgain {
 			return pgerror.New("54001", "statement is too complex").
-				WithHint("A query of WITH that refers to an outer query is planned anew for each subquery that names it.")
+				WithHint("A WITH query that refers to an outer query is planned again for each subquery that references it.")
 		}
 	}
 	return b.Interrupted()
 }
 
-// Interrupted fails when the statement is no longer wanted. It costs a few nanoseconds.
+// Interrupted returns an error if the statement has been canceled or has timed out. It costs a few nanoseconds.
 func (b *Binder) Interrupted() error {
 	if b.Context.Err() != nil {
 		return context.Cause(b.Context)
@@ -179,7 +187,7 @@ func (b *Binder) Interrupted() error {
 	return nil
 }
 
-// refused names an expression that is not supported, or stands where it must not.
+// unsupportedExprError returns the error for an expression that is unsupported or not allowed in its context.
 func (b *Binder) refused(e ast.Expr) error {
 	switch e := e.(type) {
 	case *ast.Default:
@@ -191,7 +199,6 @@ func (b *Binder) refused(e ast.Expr) error {
 	}
 }
 
-// exprs binds several expressions.
 func (b *Binder) exprs(list []ast.Expr, p *Clause) ([]expr.Expr, error) {
 	out := make([]expr.Expr, len(list))
 	for i, e := range list {
@@ -203,7 +210,8 @@ func (b *Binder) exprs(list []ast.Expr, p *Clause) ([]expr.Expr, error) {
 	return out, nil
 }
 
-// apply binds arguments and makes a node of them.
+// bindWithArgs binds args and passes them to make, which builds the expression for n. It attaches a position to any
+// error.
 func (b *Binder) apply(n ast.Expr, p *Clause, args []ast.Expr, make func([]expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	bound, err := b.exprs(args, p)
 	if err != nil {
@@ -276,7 +284,7 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *Clause) (expr.Expr, error) {
 	if s == nil {
 		s = &Scope{}
 	}
-	if e.Star { // t.* is the row of t where it does not stand in a list
+	if e.Star { // outside a select list, t.* means the whole row of t
 		if x, err := b.wholeRow(e, s); x != nil || err != nil {
 			return x, err
 		}
@@ -308,7 +316,7 @@ func (b *Binder) columnRef(e *ast.ColumnRef, p *Clause) (expr.Expr, error) {
 	return b.lift(b.reference(c, e), in, s)
 }
 
-// Condition binds a boolean expression; what names the place in errors.
+// Condition binds a boolean expression. what names the construct in error messages.
 func (b *Binder) Condition(e ast.Expr, what string, p *Clause) (expr.Expr, error) {
 	x, err := b.Expr(e, p)
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// What extensions have is in pg_catalog, whether somebody has created them or not. Tools and dumps name it by the
-// schema that the extension was created in, so it is found there, too.
+// The objects of extensions are built into pg_catalog, whether or not CREATE EXTENSION has been run. Tools and
+// dumps qualify them with the schema in which the extension was created, so they are also found in that schema.
 
-// installed reports whether an extension was created in a schema.
+// extensionInstalled reports whether an extension was created in the given schema. If so, the plan depends on the
+// extension.
 func (b *Binder) installed(extension string, schema object.OID) bool {
 	d := b.Config.Catalog.Definition(catalog.Name{Schema: schema, Name: extension, Space: catalog.ExtensionNames})
 	if d != nil {
@@ -23,7 +24,7 @@ func (b *Binder) installed(extension string, schema object.OID) bool {
 	return d != nil
 }
 
-// extensionView finds a view of an extension in a schema of users; nil if there is none.
+// extensionView looks up an extension's view in a user schema. It returns nil if there is none.
 func (b *Binder) extensionView(n catalog.Name) *plan.VirtualTable {
 	if !strings.HasPrefix(n.Name, catalog.StatementsExtension) || !b.installed(catalog.StatementsExtension, n.Schema) {
 		return nil
@@ -31,7 +32,8 @@ func (b *Binder) extensionView(n catalog.Name) *plan.VirtualTable {
 	return pgcatalog.Lookup("pg_catalog", n.Name)
 }
 
-// hasFunction reports whether the schema that a call names, if any, is one to find its function in.
+// hasFunction reports whether the called function may be looked up under the call's schema qualifier, or without
+// one if the call is unqualified.
 func (b *Binder) hasFunction(e *ast.Call) bool {
 	if strings.HasPrefix(e.Name, "_pg_") {
 		return e.Schema == "information_schema"
@@ -43,13 +45,14 @@ func (b *Binder) hasFunction(e *ast.Call) bool {
 	return extension != "" && schema != nil && b.installed(extension, schema.ID)
 }
 
-// hasOperators reports whether an extension that has operators was created in a schema.
+// hasOperators reports whether an extension that defines operators was created in the named schema.
 func (b *Binder) hasOperators(name string) bool {
 	schema := b.SchemaNamed(name)
 	return schema != nil && (b.installed("citext", schema.ID) || b.installed("pg_trgm", schema.ID))
 }
 
-// statementsFunction is the relation that pg_stat_statements(showtext) returns; nil unless that is a constant.
+// statStatementsTable returns the virtual table for pg_stat_statements(showtext), or nil if showtext is not a
+// boolean literal.
 func statementsFunction(call *ast.Call) *plan.VirtualTable {
 	if len(call.Args) != 1 {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// fold computes what is constant in the coordinator's part of a plan.
+// fold performs constant folding on the part of the plan that the coordinator executes.
 func (b *Binder) fold(p *plan.Plan) error {
 	f := &folder{&b.folder}
 	for i := range p.Subqueries {
@@ -23,7 +23,7 @@ func (b *Binder) fold(p *plan.Plan) error {
 
 type folder struct{ *expr.Folder }
 
-// root folds the expressions of what a plan does.
+// root folds the expressions of a plan's root node and of its input stages.
 func (f *folder) root(root plan.Root) error {
 	switch r := root.(type) {
 	case *plan.Query:
@@ -53,7 +53,7 @@ func (f *folder) root(root plan.Root) error {
 	return nil
 }
 
-// stage folds the expressions of a stage, and of those that it reads from.
+// stage folds the expressions of a stage and of its inputs.
 func (f *folder) stage(s plan.Stage) (err error) {
 	switch s := s.(type) {
 	case *plan.Values:

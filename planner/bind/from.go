@@ -13,14 +13,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// source is where a query's rows come from.
+// fromClause is a bound FROM clause: the query's row source and the names that it brings into scope.
 type source struct {
 	scope   *Scope
 	rows    logical.Relation
-	tables  []*logical.Table // in the order of their columns
-	nothing bool             // no FROM
-	working bool             // it has the reference of a recursive query to itself
-	barred  []*relation      // that LATERAL items cannot refer to at the moment
+	tables  []*logical.Table // sorted by column number
+	nothing bool             // the query has no FROM clause
+	working bool             // contains a recursive query's reference to itself
+	barred  []*relation      // relations that LATERAL items currently must not reference
 }
 
 // from binds a FROM list.
@@ -47,7 +47,7 @@ func (b *Binder) from(list []ast.TableExpr, l *level) (*source, error) {
 	return f, nil
 }
 
-// fromItem binds an item of FROM, and adds its relations to the scope.
+// fromItem binds a FROM item and adds its relations to the scope.
 func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, err error) {
 	if err := b.step(); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 		if m := b.mergeJoin; m != nil && m.join == e {
 			return m.bind(b, f)
 		}
-		if rows, err = b.join(f, e); e.Alias == "" { // it has no columns of its own
+		if rows, err = b.join(f, e); e.Alias == "" { // an unaliased join adds no relation of its own
 			return rows, err
 		}
 	case *ast.DerivedTable:
@@ -77,7 +77,7 @@ func (b *Binder) fromItem(f *source, e ast.TableExpr) (rows logical.Relation, er
 	return rows, b.growBy(len(added.columns) * columnBytes)
 }
 
-// unique refuses names that stand for two relations.
+// checkDuplicateAliases fails if a relation in added has the same name as a relation in before.
 func (b *Binder) unique(before, added []*relation) error {
 	for _, r := range added {
 		if err := b.Interrupted(); err != nil {
@@ -106,14 +106,14 @@ func (f *source) add(r *relation, rows logical.Relation) logical.Relation {
 	return rows
 }
 
-// tell has texts for people say which relation the columns are of.
+// qualifyColumnLabels makes human-readable output, such as EXPLAIN, prefix r's columns with the relation name.
 func (r *relation) tell() {
 	for i := range r.columns {
 		r.columns[i].of = r.name
 	}
 }
 
-// lateral is the level of an item that can refer to those before it.
+// lateralLevel returns the query level for a LATERAL item, which can reference the preceding FROM items.
 func (f *source) lateral() *level {
 	before := &Scope{level: f.scope.level}
 	l := &level{outer: &Clause{Name: "FROM", Scope: before}, known: &outerValues{lateral: true}}
@@ -127,7 +127,7 @@ func (f *source) lateral() *level {
 	return l
 }
 
-// beside is the level of an item that cannot refer to those before it.
+// nonLateralLevel returns the query level for an item that cannot reference the preceding FROM items.
 func (f *source) beside() *level {
 	l := &level{beside: f.scope.relations}
 	if around := f.scope.level; around != nil {
@@ -207,7 +207,7 @@ func (b *Binder) fromVirtual(f *source, t *plan.VirtualTable, e *ast.Table) (log
 	return f.add(r, &logical.Rows{Base: first, Stage: &plan.Virtual{Table: t}}), nil
 }
 
-// fromQuery binds a query in FROM.
+// fromQuery binds a subquery in FROM.
 func (b *Binder) fromQuery(f *source, e *ast.DerivedTable) (logical.Relation, error) {
 	l := f.beside()
 	if e.Lateral {
@@ -228,10 +228,10 @@ func (b *Binder) fromQuery(f *source, e *ast.DerivedTable) (logical.Relation, er
 	return f.add(r, from), nil
 }
 
-// queryRelation makes the relation of a query's result.
+// queryRelation returns a relation for a query's result, and the ID of its first column.
 func (b *Binder) queryRelation(name string, q *query) (*relation, logical.ColumnID) {
 	r := &relation{name: name}
-	first := b.optimizer.Columns(len(q.columns) + 1) // the last one is for missingRow
+	first := b.optimizer.Columns(len(q.columns) + 1) // the extra column is for isNullExtended
 	for i, c := range q.columns {
 		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true,
 			table: object.OID(c.Table), attr: c.Attribute})
@@ -239,8 +239,8 @@ func (b *Binder) queryRelation(name string, q *query) (*relation, logical.Column
 	return r, first
 }
 
-// noFunction is the error that there is no function of a name for arguments of
-// these types, or that ssmr does not have it.
+// undefinedFunctionError returns the error for a call that matches no function, or that names a PostgreSQL function
+// which ssmr does not support.
 func noFunction(name string, at ast.Node, args []expr.Expr) *pgerror.Error {
 	if err := expr.AbsentFunction(name); err != nil {
 		return err.At(at.Position())

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// fromFunction binds a function in FROM, or several in ROWS FROM. They can refer to the items before them, with or
-// without the word LATERAL.
+// fromFunction binds a function in FROM, or the functions of ROWS FROM. They can reference preceding FROM items
+// whether or not LATERAL is specified.
 func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, error) {
 	functions, err := functionsOf(e)
 	if err != nil {
@@ -61,7 +61,7 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n}
 			if fields := fieldsOf(fn.Call); fields != nil {
 				c.name = fields[n]
-			} else if len(rows.Series) > 1 { // the alias is that of all
+			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column
 				c.name = ast.SelectItem{Expr: fn.Call}.Name()
 			}
 			r.columns = append(r.columns, c)
@@ -78,7 +78,8 @@ func (b *Binder) fromFunction(f *source, e *ast.TableFunc) (logical.Relation, er
 	return f.add(r, &logical.Rows{Base: first, Stage: sideBySide(rows), Outer: l.known.Outer}), nil
 }
 
-// returnsRows reports whether the values of a function are rows, or have to be.
+// returnsComposite reports whether a function in FROM returns composite values, or must do so because it has a
+// column definition list.
 func returnsRows(fn *ast.TableFunc, series []*plan.Series) bool {
 	call, ok := fn.Call.(*ast.Call)
 	if !ok || len(series) != 1 {
@@ -88,7 +89,8 @@ func returnsRows(fn *ast.TableFunc, series []*plan.Series) bool {
 	return call.Name == "unnest" && (rows || fn.ColumnDefs != nil) || populates(call) && rows
 }
 
-// rowColumns are the columns of such a function: the fields, which a column definition list may name.
+// compositeColumns returns one column for each field of a function's composite result. A column definition list, if
+// present, supplies the names.
 func (b *Binder) rowColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
 	known := b.rowTypes.fields(row.Typ)
 	if fn.ColumnDefs != nil {
@@ -126,7 +128,7 @@ func errDefinitionList(fn *ast.TableFunc) error {
 	return pgerror.New(pgerror.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(fn.ColumnDefs[0].Position())
 }
 
-// functionsOf are the functions of an item in FROM.
+// functionsOf returns the function calls of a FROM item, of which ROWS FROM can have several.
 func functionsOf(e *ast.TableFunc) ([]ast.TableFunc, error) {
 	refuse := func(what, hint string) error {
 		return pgerror.New(pgerror.SyntaxError, "%s", what).WithHint("%s", hint).At(e.ColumnDefs[0].Position())
@@ -147,7 +149,7 @@ func functionsOf(e *ast.TableFunc) ([]ast.TableFunc, error) {
 	return e.RowsFrom, nil
 }
 
-// sideBySide is the stage that returns the rows of functions.
+// rowsFromStage returns the simplest plan stage that produces the rows of the given functions.
 func sideBySide(rows *plan.RowsFrom) plan.Stage {
 	if len(rows.Series) > 1 || rows.Ordinality {
 		return rows
@@ -158,7 +160,8 @@ func sideBySide(rows *plan.RowsFrom) plan.Stage {
 	return &plan.Values{Rows: [][]expr.Expr{rows.Series[0].Args}, Columns: 1}
 }
 
-// functionSeries binds a function in FROM: what makes each of its columns, or the records that these are fields of.
+// functionSeries binds a function in FROM. It returns one plan.Series per output column, or a single one that
+// produces records whose fields are the columns.
 func (b *Binder) functionSeries(fn *ast.TableFunc, p *Clause) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {

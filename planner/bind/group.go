@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// groupBy binds GROUP BY, and then makes everything behind it expressions over
-// groups and aggregates.
+// groupBy binds GROUP BY. It then rewrites the expressions that are evaluated after grouping to refer to grouping
+// keys and aggregates.
 func (b *Binder) groupBy(s *ast.Select, sel *selection) error {
 	if len(s.GroupBy) > maxResultColumns {
 		return errTooManyColumns()
@@ -28,7 +28,7 @@ func (b *Binder) groupBy(s *ast.Select, sel *selection) error {
 	return b.overGroups(sel)
 }
 
-// group binds an expression of GROUP BY, and returns its place among the groups.
+// bindGroupingKey binds a GROUP BY expression and returns its index in sel.groups.
 func (b *Binder) group(e ast.Expr, sel *selection) (int, error) {
 	x, err := b.groupKey(e, sel)
 	if err != nil {
@@ -43,8 +43,8 @@ func (b *Binder) group(e ast.Expr, sel *selection) (int, error) {
 	return sel.addGroup(x), nil
 }
 
-// groupKey finds what an item of GROUP BY means: a plain name is a column of the
-// input first, and then an output column.
+// groupKey resolves a GROUP BY item. A bare name refers to an input column if there is one, and otherwise to an
+// output column.
 func (b *Binder) groupKey(e ast.Expr, sel *selection) (expr.Expr, error) {
 	p := &Clause{Name: "GROUP BY", Scope: sel.from.scope, series: sel.series}
 	switch e := e.(type) {
@@ -105,15 +105,15 @@ func (b *Binder) groupItem(i int, e ast.Expr, sel *selection) (expr.Expr, error)
 	return x, nil
 }
 
-// addGroup adds a group and returns its place.
+// addGroup appends a grouping key and returns its index.
 func (sel *selection) addGroup(x expr.Expr) int {
 	sel.groups = append(sel.groups, x)
 	sel.groupAt.Add(x, len(sel.groups)-1)
 	return len(sel.groups) - 1
 }
 
-// overGroups rewrites the output, HAVING and ORDER BY to be over the row of an
-// aggregation: the groups, then the aggregates.
+// rewriteAfterGrouping rewrites the select list, HAVING and ORDER BY to refer to the aggregation's output row,
+// which holds the grouping keys followed by the aggregates.
 func (b *Binder) overGroups(sel *selection) error {
 	r := regrouping{binder: b, sel: sel, keyed: sel.keyGrouped()}
 	for _, a := range sel.aggregates.calls {
@@ -133,12 +133,13 @@ func (b *Binder) overGroups(sel *selection) error {
 	if err := sel.each(r.rewrite); err != nil {
 		return err
 	}
-	// Groups may have been added for columns that follow from the key, so the
-	// aggregates' places are known only now.
+	// Rewriting may have added grouping keys for columns that are functionally dependent on a primary key, so the
+	// positions of the aggregates are known only now.
 	return sel.each(r.place)
 }
 
-// varies reports whether an expression over groups reads one that is NULL in some grouping sets.
+// nullInSomeSet reports whether x reads a grouping key that is absent from some grouping set, and therefore NULL in
+// that set's rows.
 func (sel *selection) varies(x expr.Expr) bool {
 	used := map[int]bool{}
 	expr.Columns(x, used)
@@ -150,7 +151,7 @@ func (sel *selection) varies(x expr.Expr) bool {
 	return false
 }
 
-// each calls f for every expression behind the aggregation.
+// eachPostGroupExpr calls f for every expression that is evaluated after aggregation.
 func (sel *selection) each(f func(*expr.Expr) error) error {
 	for i := range sel.items {
 		if err := f(&sel.items[i].x); err != nil {
@@ -182,8 +183,8 @@ func (sel *selection) each(f func(*expr.Expr) error) error {
 	return sel.windows.each(f)
 }
 
-// keyGrouped returns the tables whose primary key is in the groups, so that all their columns
-// follow from these.
+// tablesGroupedByKey reports for each table whether its whole primary key is in every grouping set. All columns of
+// such a table are functionally dependent on the grouping keys.
 func (sel *selection) keyGrouped() map[*logical.Table]bool {
 	grouped := map[logical.ColumnID]bool{}
 	for i, g := range sel.groups {
@@ -199,7 +200,7 @@ func (sel *selection) keyGrouped() map[*logical.Table]bool {
 	return keyed
 }
 
-// tableOf finds the table that a column belongs to; nil: none.
+// tableOf returns the table that a column belongs to, or nil if it is not a table column.
 func (sel *selection) tableOf(column logical.ColumnID) *logical.Table {
 	tables := sel.from.tables
 	i := sort.Search(len(tables), func(i int) bool { return tables[i].Base > column }) - 1
@@ -209,19 +210,20 @@ func (sel *selection) tableOf(column logical.ColumnID) *logical.Table {
 	return tables[i]
 }
 
-// groupBase is where the columns begin that stand for groups while a query is
-// rewritten; they are above all aggregates.
+// groupBase is the first of the placeholder column numbers that represent grouping keys during the rewrite. They
+// lie above those of all aggregates.
 const groupBase = aggregateBase << 1
 
 type regrouping struct {
 	binder *Binder
 	sel    *selection
 	keyed  map[*logical.Table]bool
-	// outer is set within the arguments of a subquery.
+	// inSubquery is true while the outer references of a subquery are being visited.
 	outer bool
 }
 
-// rewrite replaces groups by columns from groupBase, and refuses other columns.
+// rewrite replaces grouping keys in x with placeholder columns starting at groupBase, and rejects ungrouped
+// columns.
 func (r *regrouping) rewrite(x *expr.Expr) error {
 	groups := map[expr.Expr]expr.Expr{}
 	var refused error
@@ -275,7 +277,7 @@ func (r *regrouping) rewrite(x *expr.Expr) error {
 	return err
 }
 
-// Clause gives groups and aggregates their final columns.
+// assignColumns replaces the placeholders of grouping keys and aggregates with their final column numbers.
 func (r *regrouping) place(x *expr.Expr) error {
 	out, err := r.binder.withGroupings(*x, r.sel)
 	if err != nil {

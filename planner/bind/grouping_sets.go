@@ -11,24 +11,25 @@ import (
 
 const (
 	maxGroupingSets = 4096
-	// maxGroupingMembers is how many groups all sets of a statement may have together, with those that
-	// they are made of.
+	// maxGroupingMembers limits the total number of keys in all grouping sets of a statement, including the
+	// intermediate sets built during expansion.
 	maxGroupingMembers = 1 << 18
 	maxCube            = 12
 	maxGroupingArgs    = 31
 )
 
-// groupingBase is where the columns begin that stand for calls of GROUPING while a query is bound.
+// groupingBase is the first of the placeholder column numbers that represent GROUPING calls during binding.
 const groupingBase = windowBase << 1
 
-// grouping is a call of GROUPING: which of its arguments are not in the set that a row is of.
+// groupingCall is a call of GROUPING. Its value is a bit mask of the arguments that are not in the current row's
+// grouping set.
 type grouping struct {
 	args []expr.Expr
 	at   *ast.Grouping
 }
 
-// groupingSets binds the elements of GROUP BY. Each stands for some sets of groups, most for one of
-// one; the sets of the query are all that can be made of one of each element.
+// groupingSets binds the elements of GROUP BY. Each element expands to a list of grouping sets; a plain expression
+// is one set with one key. The query's grouping sets are the cross product of those lists.
 func (b *Binder) groupingSets(s *ast.Select, sel *selection) error {
 	sets := [][]int{nil}
 	for _, e := range s.GroupBy {
@@ -61,22 +62,22 @@ func (b *Binder) groupingSets(s *ast.Select, sel *selection) error {
 	return nil
 }
 
-// countSet bounds what the sets of a statement take.
+// countSet adds a grouping set to the statement's total and enforces maxGroupingMembers.
 func (b *Binder) countSet(set []int) error {
 	if b.members += len(set); b.members <= maxGroupingMembers {
 		return b.Interrupted()
 	}
-	return pgerror.New("54001", "the grouping sets are too large").WithHint("All together they may have %d expressions.", maxGroupingMembers)
+	return pgerror.New("54001", "the grouping sets are too large").WithHint("The grouping sets of a statement can have at most %d expressions in total.", maxGroupingMembers)
 }
 
-// union is the groups that are in either of two sets, in ascending order.
+// union returns the union of two grouping sets, in ascending order.
 func union(a, b []int) []int {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// setsOf are the sets that an element of GROUP BY stands for.
+// expandGroupingElement returns the grouping sets that one element of GROUP BY expands to.
 func (b *Binder) setsOf(e ast.Expr, sel *selection) ([][]int, error) {
 	if err := b.step(); err != nil {
 		return nil, err
@@ -137,7 +138,7 @@ func (b *Binder) setsOf(e ast.Expr, sel *selection) ([][]int, error) {
 	return sets, nil
 }
 
-// groupList binds an expression, or several in parentheses that are one element.
+// groupList binds an expression, or a parenthesized list of expressions, as one grouping set.
 func (b *Binder) groupList(e ast.Expr, sel *selection) ([]int, error) {
 	list := []ast.Expr{e}
 	if row, ok := e.(*ast.Row); ok && !row.Explicit {
@@ -163,7 +164,8 @@ func inSet(set []int, group int) bool {
 	return found
 }
 
-// grouping binds GROUPING(...): what stands for it is a column until the sets are known.
+// grouping binds GROUPING(...). It returns a placeholder column, which is replaced once the grouping sets are
+// known.
 func (b *Binder) grouping(e *ast.Grouping, p *Clause) (expr.Expr, error) {
 	if len(e.Args) > maxGroupingArgs {
 		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", maxGroupingArgs+1).At(e.Position())
@@ -192,8 +194,8 @@ func (b *Binder) grouping(e *ast.Grouping, p *Clause) (expr.Expr, error) {
 	return expr.NewColumn(groupingBase+len(g.groupings)-1, datum.Int4, "grouping"), nil
 }
 
-// withGroupings puts the values of GROUPING in their places: by the number of the row's set, which
-// stands behind the aggregates.
+// resolveGroupingCalls replaces each GROUPING placeholder in x with a lookup by grouping set number. That number is
+// the column after the aggregates.
 func (b *Binder) withGroupings(x expr.Expr, sel *selection) (expr.Expr, error) {
 	if len(sel.aggregates.groupings) == 0 {
 		return x, nil
@@ -203,7 +205,7 @@ func (b *Binder) withGroupings(x expr.Expr, sel *selection) (expr.Expr, error) {
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil
 		}
-		if err := b.growBy(len(sel.sets) * int(datum.SlotBytes)); err != nil { // it has a value for each
+		if err := b.growBy(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
 			return nil, err
 		}
 		return sel.groupingValue(&sel.aggregates.groupings[c.Index-groupingBase])
@@ -234,7 +236,7 @@ func (sel *selection) groupingValue(g *grouping) (expr.Expr, error) {
 		}
 		values[n] = datum.NewInt(mask)
 	}
-	// The columns of groups and aggregates are given their places after this.
+	// This is a placeholder column number. groupByRewriter.assignColumns assigns the final one.
 	set := expr.NewColumn(aggregateBase+len(sel.aggregates.calls), datum.Int4, "grouping set")
 	number, err := expr.NewOperator("+", set, expr.NewConst(datum.NewInt(1), datum.Int4))
 	if err != nil {

@@ -8,24 +8,26 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// The memory that the words of a statement take is asked for before it is read. But a word can stand for much: for a view,
-// the columns of a table, a default, a domain's conditions, a query of WITH that is planned again. That is counted here.
+// Memory proportional to a statement's text is reserved before the statement is parsed. But one word can expand to
+// much more: a view, all columns of a table, a default, a domain's constraints, or a WITH query that is planned
+// again. This file accounts for that additional memory.
 
-// About what things take while a statement is planned, in bytes.
+// Estimated memory use during planning, in bytes.
 const (
-	nodeBytes    = 64  // of an expression, each time that it is planned
-	columnBytes  = 256 // of a relation, or named by a star
-	valueBytes   = 16  // of a column in a row of INSERT
-	textBytes    = 64  // for each byte of a text in the catalog
-	encodedBytes = 12  // for each byte of an expression in the catalog
-	// growthStep is how much is asked for at once. Most statements never ask.
+	nodeBytes    = 64  // per expression node, each time it is planned
+	columnBytes  = 256 // per column of a relation or of an expanded *
+	valueBytes   = 16  // per column of an inserted row
+	textBytes    = 64  // per byte of SQL text stored in the catalog
+	encodedBytes = 12  // per byte of an encoded expression in the catalog
+	// minReservationBytes is the smallest amount that is reserved at once. Most statements never reach it.
 	growthStep = 256 << 10
 )
 
-// grow counts memory that the statement's text does not tell of. The next step asks for it.
+// countMemory records memory use that the length of the statement text does not account for. The next call of
+// countNode reserves it.
 func (b *Binder) grow(bytes int) { b.grown += int64(bytes) }
 
-// askForGrowth asks for the memory that was counted, where that is worth it.
+// reserveCountedMemory reserves the memory counted so far, if at least minReservationBytes are outstanding.
 func (b *Binder) askForGrowth() error {
 	more := b.grown - b.granted
 	if more < growthStep {
@@ -43,7 +45,7 @@ func (b *Binder) askForGrowth() error {
 	return nil
 }
 
-// growBy counts memory and asks for it.
+// reserveMemory calls countMemory and then reserveCountedMemory.
 func (b *Binder) growBy(bytes int) error {
 	b.grow(bytes)
 	return b.askForGrowth()
@@ -51,7 +53,7 @@ func (b *Binder) growBy(bytes int) error {
 
 func (b *Binder) growByNodes(nodes int) error { return b.growBy(nodes * nodeBytes) }
 
-// parse reads a text of the catalog.
+// parse parses SQL text stored in the catalog and accounts for the memory of its syntax tree.
 func (b *Binder) parse(text string) (ast.Statement, error) {
 	if err := b.growBy(len(text) * textBytes); err != nil {
 		return nil, err
@@ -59,7 +61,7 @@ func (b *Binder) parse(text string) (ast.Statement, error) {
 	return b.Config.Parse(b.Context, text)
 }
 
-// ofDomain is a value that has to fulfil the conditions of a domain.
+// applyDomainChecks wraps x in an expression that enforces the domain's constraints.
 func (b *Binder) ofDomain(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
 	if err := b.growBy(checksBytes(domain.Checks)); err != nil {
 		return nil, err
@@ -67,7 +69,8 @@ func (b *Binder) ofDomain(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr,
 	return domain.Value(x)
 }
 
-// rulesBytes is about what the columns of a table take in a statement that writes it, with their defaults and conditions.
+// writeTargetBytes estimates the planning memory for t's columns, defaults and constraints in a statement that
+// writes to t.
 func (b *Binder) rulesBytes(t *catalog.Table) int {
 	n := len(t.Columns)*columnBytes + checksBytes(t.Checks)
 	for i := range t.Columns {

@@ -19,11 +19,11 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	}
 	t := found.Table
 	if t == nil || t.IsView() {
-		return nil, pgerror.New(pgerror.WrongObjectType, "%q has no objects that have places", Qualified(s.Table.Name)).
+		return nil, pgerror.New(pgerror.WrongObjectType, "%q does not store rows in partitions", Qualified(s.Table.Name)).
 			At(s.Table.Position())
 	}
 	b.Use(t)
-	b.Need(t.OID, privilege.Select, catalog.WholeTable) // as for the column _partition
+	b.Need(t.OID, privilege.Select, catalog.WholeTable) // same privilege as reading the _partition column
 	r, err := b.tableRelation(t, &s.Table, 0)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	// Where row level security holds, the history of what it hides would tell that there is something.
+	// If row-level security applies, the history of a hidden row would reveal that the row exists.
 	secure, err := b.visible(t, catalog.SelectRows)
 	if err != nil {
 		return nil, err
@@ -42,15 +42,15 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 		return nil, err
 	}
 	if left.Beside {
-		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table whose row level security holds for you")
+		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of a table whose row-level security applies to the current user")
 	}
 	if left.Filter != nil || !h.Access.Single() && !(t.Grouped() && h.Access.SinglePartition()) {
 		what, columns := "one object by its primary key", t.PrimaryKey
 		if t.Grouped() {
-			what, columns = "one group", columns[:t.Placement.Group.Columns]
+			what, columns = "one placement group", columns[:t.Placement.Group.Columns]
 		}
 		return nil, pgerror.NotSupported("SHOW PLACEMENT HISTORY of anything but %s", what).
-			WithHint("WHERE has to say the values of %s, and nothing else.", columnNames(t, columns)).At(start(s.Where))
+			WithHint("The WHERE clause must specify values for %s and nothing else.", columnNames(t, columns)).At(start(s.Where))
 	}
 	columns := make([]session.Column, len(plan.HistoryColumns))
 	for i, c := range plan.HistoryColumns {
@@ -59,7 +59,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	return &plan.Plan{Tag: "SHOW", Columns: columns, Reads: true, Cacheable: true, Root: &plan.Query{Stage: h}}, nil
 }
 
-// columnNames are the names of columns of a table, with commas between them.
+// columnNames returns the names of the given columns of t, separated by commas.
 func columnNames(t *catalog.Table, columns []int) string {
 	names := make([]string, len(columns))
 	for i, c := range columns {

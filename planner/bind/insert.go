@@ -93,7 +93,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	switch {
 	case n.Conflict == command.ConflictFails:
 		n.Security = append(n.Security, target.checks...)
-	case !target.asks: // partitions know which of the rows are written
+	case !target.asks: // only the partitions know which rows get written
 		n.Program.Checks = append(n.Program.Checks, target.checks...)
 	case n.Updates != nil:
 		n.Updates.Checks = target.checks
@@ -113,7 +113,7 @@ func (b *Binder) insert(s *ast.Insert) (*plan.Plan, error) {
 	return p, err
 }
 
-// columnsIn are the columns that some expressions are over, each once.
+// columnsIn returns the distinct columns that the expressions reference.
 func columnsIn(list []expr.Expr) (columns []expr.Expr) {
 	for _, x := range list {
 		expr.Walk(x, func(x expr.Expr) bool {
@@ -126,8 +126,9 @@ func columnsIn(list []expr.Expr) (columns []expr.Expr) {
 	return columns
 }
 
-// returned computes a RETURNING with queries that know the row: by a query over the rows of the INSERT, which returns the columns
-// that are needed, as if that stood in WITH.
+// returningAsQuery plans a RETURNING list that partitions cannot evaluate, such as one with correlated subqueries.
+// The INSERT is treated as a data-modifying WITH query that returns the referenced columns, and an outer query
+// computes the list.
 func (b *Binder) returned(n *plan.Insert, project []expr.Expr) (plan.Root, error) {
 	with := &logical.With{Change: n, Columns: len(n.Program.Project), References: 1}
 	b.changes = true
@@ -148,27 +149,29 @@ func (b *Binder) returned(n *plan.Insert, project []expr.Expr) (plan.Root, error
 	return root, nil
 }
 
-// plainValues reports whether VALUES has nothing behind it that would make it a
-// query.
+// plainValues reports whether a VALUES list has no ORDER BY, LIMIT, OFFSET, WITH or locking clause, any of which
+// would require planning it as a query.
 func plainValues(s *ast.Select) bool {
 	return len(s.OrderBy) == 0 && s.Limit == nil && s.Offset == nil && s.With == nil && len(s.Locking) == 0
 }
 
-// inserter binds the rows of one INSERT.
+// insertBinder binds the rows of one INSERT.
 type inserter struct {
 	binder  *Binder
 	stmt    *ast.Insert
 	table   *catalog.Table
-	target  *written // as the statement names it
-	targets []int    // the columns that values are given for, in their order
-	reads   bool     // ON CONFLICT names columns or a constraint
-	// visible are the conditions of the target's views, as checks of the row that ON CONFLICT DO UPDATE finds.
+	target  *written // the table or view that the statement names
+	targets []int    // the table column for each supplied value, in order
+	reads   bool     // ON CONFLICT reads columns, because it has a conflict target
+	// viewChecks holds the WHERE conditions of the target's views, as checks on the existing row that ON CONFLICT
+	// DO UPDATE finds.
 	visible []command.RowCheck
-	// defaults are the columns' defaults once they have been needed.
+	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
 }
 
-// defaultOf is defaultOf, decoded once for all rows.
+// defaultOf returns the default of a column, preferring a default set on a target view. The expression is decoded
+// once and shared by all rows.
 func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 	if x, ok := n.defaults[col]; ok {
 		return x, nil
@@ -193,14 +196,14 @@ func (n *inserter) defaultOf(col int) (expr.Expr, error) {
 	return x, nil
 }
 
-// needSequence notes what taking the default of a serial column needs: it is nextval.
+// requireSequencePrivilege records the privilege needed to use a serial column's default, which calls nextval.
 func (b *Binder) needSequence(c *catalog.Column) {
 	if c.Serial && !c.Identity && c.Sequence != 0 {
 		b.NeedOf(catalog.Need{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true})
 	}
 }
 
-// columns finds the columns that values are given for.
+// columns resolves the target column list into n.targets.
 func (n *inserter) columns() error {
 	if v := n.target; n.stmt.Columns == nil && len(v.views) > 0 {
 		for _, c := range viewColumns(v.views[0].view, 0) {
@@ -216,7 +219,7 @@ func (n *inserter) columns() error {
 		}
 		return nil
 	}
-	if n.stmt.Parts != nil && len(n.stmt.Columns) > maxResultColumns { // others end at the first that is repeated
+	if n.stmt.Parts != nil && len(n.stmt.Columns) > maxResultColumns { // without subscripts, the duplicate check bounds the list
 		return errTooManyColumns()
 	}
 	for at, name := range n.stmt.Columns {
@@ -234,7 +237,7 @@ func (n *inserter) columns() error {
 	return nil
 }
 
-// part are the subscripts of a target; nil: all of the column gets the value.
+// subscripts returns the subscripts of a target column, or nil if the whole column is assigned.
 func (n *inserter) part(target int) []ast.Index {
 	if n.stmt.Parts == nil {
 		return nil
@@ -242,7 +245,8 @@ func (n *inserter) part(target int) []ast.Index {
 	return n.stmt.Parts[target]
 }
 
-// assign makes the value of a target's column of one that is given. row has what other targets have made of the column.
+// assign returns the value of a target's column after x is assigned to it. row holds the results of earlier
+// targets, which may have set other elements of the same column.
 func (n *inserter) assign(target int, x expr.Expr, row []expr.Expr, value ast.Node, place *Clause) (expr.Expr, error) {
 	col := n.targets[target]
 	c, part := &n.table.Columns[col], n.part(target)
@@ -256,7 +260,8 @@ func (n *inserter) assign(target int, x expr.Expr, row []expr.Expr, value ast.No
 	return n.binder.withPart(c, n.stmt.Columns[target], part, whole, x, value, place)
 }
 
-// count checks the number of values in a row. at is where the values stand.
+// checkValueCount checks the number of values in a row against the target columns, and drops unused implicit
+// targets. at returns the text position of value i.
 func (n *inserter) count(values int, at func(i int) int) error {
 	switch {
 	case values > len(n.targets):
@@ -266,7 +271,7 @@ func (n *inserter) count(values int, at func(i int) int) error {
 			At(n.stmt.Columns[values].Position())
 	}
 	n.targets = n.targets[:values]
-	if n.stmt.Columns == nil && len(n.target.views) > 0 { // a view may show a column twice
+	if n.stmt.Columns == nil && len(n.target.views) > 0 { // a view may expose the same column twice
 		for i, c := range n.targets {
 			if c >= 0 && slices.Contains(n.targets[:i], c) {
 				return pgerror.New(pgerror.SyntaxError, "multiple assignments to same column %q", n.table.Columns[c].Name)
@@ -302,7 +307,7 @@ func (n *inserter) values(p *plan.Insert) error {
 	return nil
 }
 
-// row binds one row of values: an expression for each column of the table.
+// row binds one VALUES row and adds it to p, with an expression for every column of the table.
 func (n *inserter) row(p *plan.Insert, values []ast.Expr) error {
 	out := make([]expr.Expr, len(n.table.Columns))
 	given := make([]bool, len(out))
@@ -333,12 +338,13 @@ func (n *inserter) row(p *plan.Insert, values []ast.Expr) error {
 	return n.add(p, out, given)
 }
 
-// ofSeries reports whether VALUES is one row with a set-returning function in it, which stands for many.
+// isSetReturningRow reports whether VALUES consists of a single row that calls a set-returning function and so
+// produces many rows.
 func ofSeries(rows [][]ast.Expr) bool {
 	return len(rows) == 1 && slices.ContainsFunc(rows[0], callsSeries)
 }
 
-// callsSeries reports whether a value is, or is computed from, the rows of a set-returning function.
+// containsSetReturning reports whether e is a set-returning function call or is computed from one.
 func callsSeries(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Call:
@@ -353,7 +359,8 @@ func callsSeries(e ast.Expr) bool {
 	return false
 }
 
-// series makes such a row the select list that it means, without what is DEFAULT.
+// rewriteValuesAsSelect converts a VALUES row with set-returning functions into the equivalent SELECT. It omits the
+// columns whose value is DEFAULT.
 func (n *inserter) series() error {
 	row := n.stmt.Source.Values[0]
 	if err := n.count(len(row), func(i int) int { return row[i].Position() }); err != nil {
@@ -379,7 +386,8 @@ func (n *inserter) series() error {
 	return nil
 }
 
-// explicit says whether a value that is given for a column is to be used.
+// useExplicitValue reports whether a value supplied for col is stored. It is false for an identity column under
+// OVERRIDING USER VALUE. The call fails if the column does not accept values.
 func (n *inserter) explicit(col int) (bool, error) {
 	c := &n.table.Columns[col]
 	switch {
@@ -396,7 +404,7 @@ func (n *inserter) explicit(col int) (bool, error) {
 	return true, nil
 }
 
-// add fills in defaults and adds the row.
+// add fills in defaults for the columns without a value and appends the row to p.
 func (n *inserter) add(p *plan.Insert, row []expr.Expr, given []bool) error {
 	for i := range row {
 		c := &n.table.Columns[i]
@@ -417,7 +425,7 @@ func (n *inserter) add(p *plan.Insert, row []expr.Expr, given []bool) error {
 func (n *inserter) query(p *plan.Insert) error {
 	types := make([]datum.Type, len(n.targets))
 	for i, col := range n.targets {
-		if types[i] = datum.Text; col >= 0 { // or one of a view that cannot be written
+		if types[i] = datum.Text; col >= 0 { // negative for a view column that is not updatable
 			types[i] = n.table.Columns[col].Type
 		}
 		if part := n.part(i); part != nil && col >= 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// join binds a join of two items of FROM.
+// join binds a join of two FROM items.
 func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 	first := len(f.scope.relations)
 	around := b.unrecursive
@@ -85,14 +85,14 @@ func (b *Binder) join(f *source, e *ast.Join) (logical.Relation, error) {
 	return out, nil
 }
 
-// using binds USING and NATURAL: columns of both sides with one name are equal, and one column
-// of the join.
+// usingBinder binds JOIN ... USING and NATURAL JOIN. Each pair of same-named columns is compared for equality and
+// merged into one output column.
 type using struct {
 	binder      *Binder
 	source      *source
 	join        *ast.Join
 	left, right []*relation
-	merged      *relation // nil: none
+	merged      *relation // the merged columns, or nil if there are none
 }
 
 func (u *using) bind() (expr.Expr, error) {
@@ -134,7 +134,7 @@ func (u *using) bind() (expr.Expr, error) {
 	return expr.NewAnd(equal...)
 }
 
-// common are the names of the columns that both sides have.
+// common returns the column names that occur on both sides of the join.
 func (u *using) common() []ast.Ident {
 	there := map[string]bool{}
 	for _, r := range u.right {
@@ -153,7 +153,7 @@ func (u *using) common() []ast.Ident {
 	return names
 }
 
-// column finds the column of one side that a name means.
+// column resolves a column name on one side of the join.
 func (u *using) column(side []*relation, name, which string) (*scopeColumn, error) {
 	var found *scopeColumn
 	for _, r := range side {
@@ -174,7 +174,8 @@ func (u *using) column(side []*relation, name, which string) (*scopeColumn, erro
 	return found, nil
 }
 
-// merge adds the join's own column, which is that of the side whose rows are always there.
+// merge adds the merged output column for l and r. It takes its value from the side that is never null-extended, or
+// is COALESCE(l, r) in a full join.
 func (u *using) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
 	t, err := expr.CommonType([]datum.Type{lx.Type(), rx.Type()}, "JOIN/USING")
 	if err != nil {

@@ -9,26 +9,26 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// level is where a query stands within another one.
+// queryLevel describes how a subquery is nested in its outer query.
 type level struct {
-	outer  *Clause      // whose columns it can refer to; nil: none
-	known  *outerValues // what it knows of these
-	beside []*relation  // of the same FROM, which it cannot refer to
-	barred []*relation  // which it could refer to but for the kind of the join
+	outer  *Clause      // the outer clause whose columns are visible, or nil
+	known  *outerValues // the subquery's references to those columns
+	beside []*relation  // other items of the same FROM, which are not visible
+	barred []*relation  // items that LATERAL cannot reference because of the join type
 }
 
-// outerValues are what a query knows of the rows outside: parameters, which change from row
-// to row.
+// outerRefs holds a correlated subquery's references to outer queries. Each becomes a parameter whose value changes
+// with the outer row.
 type outerValues struct {
-	// lateral says that the query is an item of FROM: it is run where the query around it is,
-	// and shares the parameters of that.
+	// lateral is true if the subquery is a FROM item. It then runs as part of the enclosing query and shares that
+	// query's parameters.
 	lateral bool
 	logical.Outer
 	byColumn, byParam map[int]*expr.Param
-	uses              int // how often something outside was referred to
+	uses              int // number of outer references bound so far
 }
 
-// uses counts what was referred to of the rows outside.
+// uses returns the number of outer references bound so far at this level.
 func (l *level) uses() int {
 	if l == nil || l.known == nil {
 		return 0
@@ -36,7 +36,8 @@ func (l *level) uses() int {
 	return l.known.uses
 }
 
-// frame is what tells apart where queries are run: those with one frame share their parameters.
+// paramOwner returns the outerRefs of the nearest enclosing level that is not lateral. Queries with the same
+// paramOwner run together and share their parameters.
 func (l *level) frame() *outerValues {
 	for l != nil && l.known != nil && l.known.lateral {
 		l = l.outer.Scope.level
@@ -47,7 +48,7 @@ func (l *level) frame() *outerValues {
 	return l.known
 }
 
-// outer is the scope around a scope; nil: none.
+// outer returns the enclosing scope, or nil if there is none.
 func (s *Scope) outer() *Scope {
 	if s == nil || s.level == nil || s.level.outer == nil {
 		return nil
@@ -55,7 +56,7 @@ func (s *Scope) outer() *Scope {
 	return s.level.outer.Scope
 }
 
-// findColumn resolves a name to a column of the scope, or of the nearest one around it that has one.
+// findColumn resolves a column reference in s or, failing that, in the nearest enclosing scope that has a match.
 func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
@@ -66,7 +67,7 @@ func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Sc
 			b.meanings.noteColumn(ref, r, found, 0)
 			return found, in, nil
 		}
-		if r != nil || pgerror.As(e) == nil { // it is there, and cannot be meant
+		if r != nil || pgerror.As(e) == nil { // found here but invalid; do not search outer scopes
 			return found, nil, e
 		}
 		if err == nil {
@@ -76,7 +77,8 @@ func (b *Binder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Sc
 	return c, nil, err
 }
 
-// lift makes an expression over the rows of a scope one that a scope within it can use.
+// correlate converts x, an expression over the columns of scope from, into one that the nested scope to can
+// evaluate.
 func (b *Binder) lift(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 	if from == to {
 		return x, nil
@@ -88,7 +90,7 @@ func (b *Binder) lift(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 	return b.capture(to.level.known, x)
 }
 
-// capture replaces what changes from row to row outside of a query by parameters of it.
+// capture replaces the outer columns and outer parameters in x with parameters of the subquery that o belongs to.
 func (b *Binder) capture(o *outerValues, x expr.Expr) (expr.Expr, error) {
 	return expr.RewriteWithin(b.Context, x, func(n expr.Expr) (expr.Expr, error) {
 		switch n := n.(type) {
@@ -121,7 +123,7 @@ func (b *Binder) outerParam(o *outerValues, known *map[int]*expr.Param, index in
 	return p
 }
 
-// findRelation finds the relation that a qualifier names, in the scope or in one around it.
+// findRelation resolves a table qualifier in s or in an enclosing scope.
 func (b *Binder) findRelation(s *Scope, parts []string, at ast.Node) (r *relation, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
@@ -138,7 +140,8 @@ func (b *Binder) findRelation(s *Scope, parts []string, at ast.Node) (r *relatio
 	return nil, nil, err
 }
 
-// captured counts what each query around a scope knows of the rows outside of it.
+// outerParamCounts returns the current number of outer parameters at each query level from s outward, for
+// truncateOuterParams.
 func (s *Scope) captured() []int {
 	var counts []int
 	for ; s.outer() != nil; s = s.outer() {
@@ -147,7 +150,7 @@ func (s *Scope) captured() []int {
 	return counts
 }
 
-// forget takes back what has become known since captured.
+// truncateOuterParams removes the outer parameters that were added since outerParamCounts returned counts.
 func (s *Scope) forget(counts []int) {
 	for _, n := range counts {
 		o := s.level.known

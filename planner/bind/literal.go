@@ -4,18 +4,17 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// maxListed is the most literals of an IN list that can be parameters: a list of constants
-// is looked up in, one of parameters is gone through.
+// maxParameterizedInList is the length of the longest IN list whose literals may become parameters. A list of
+// constants supports fast lookup, whereas a list of parameters is scanned linearly.
 const maxListed = 64
 
-// Literals calls visit for each literal of a SELECT, INSERT, UPDATE or DELETE that a
-// parameter could stand for, with no other plan, result or error but for the literal's own
-// value: what is compared or reckoned with a column, and what a column is set to. visit may
-// put another expression into the slot. Other statements have none.
+// VisitParameterizableLiterals calls visit for each literal that can be replaced by a parameter without changing
+// the statement's plan, result or errors. These are the literals that are compared with a column, used in
+// arithmetic with a column, or assigned to a column. visit may store another expression in slot. Only SELECT,
+// INSERT, UPDATE and DELETE have such literals.
 //
-// Not among them are literals whose values have a meaning when a statement is bound (LIMIT,
-// ORDER BY, patterns, typed literals), that PostgreSQL computes before it executes anything
-// (1 / 0), and those of what is returned.
+// It skips literals whose values matter at bind time (LIMIT, ORDER BY, patterns, typed literals), constant
+// expressions that PostgreSQL evaluates before execution (1 / 0), and literals in the select list or RETURNING.
 func Literals(stmt ast.Statement, visit func(slot *ast.Expr, l *ast.Literal)) {
 	v := literalVisitor(visit)
 	switch s := stmt.(type) {
@@ -39,7 +38,8 @@ func Literals(stmt ast.Statement, visit func(slot *ast.Expr, l *ast.Literal)) {
 
 type literalVisitor func(slot *ast.Expr, l *ast.Literal)
 
-// one visits an expression that is a literal; strings only if they take any type.
+// visitLiteral visits *slot if it is a numeric literal. It visits a string literal only if strings is true, which
+// means that the context determines its type.
 func (v literalVisitor) one(slot *ast.Expr, strings bool) {
 	l, ok := (*slot).(*ast.Literal)
 	if !ok {
@@ -55,7 +55,7 @@ func (v literalVisitor) one(slot *ast.Expr, strings bool) {
 	}
 }
 
-// whole visits the value that a column gets.
+// visitColumnValue visits a value that is assigned to a column.
 func (v literalVisitor) whole(slot *ast.Expr) {
 	v.one(slot, true)
 	v.within(*slot)
@@ -67,7 +67,7 @@ func (v literalVisitor) assignments(list []ast.Assignment) {
 	}
 }
 
-// source visits where the rows of an INSERT come from.
+// source visits the VALUES list or query of an INSERT.
 func (v literalVisitor) source(s *ast.Select) {
 	v.within(s.Where)
 	if plainValues(s) {
@@ -79,7 +79,7 @@ func (v literalVisitor) source(s *ast.Select) {
 	}
 }
 
-// within visits what stands beside columns.
+// visitOperands visits the literals in e whose other operand references a column.
 func (v literalVisitor) within(e ast.Expr) {
 	switch e := e.(type) {
 	case *ast.And:
@@ -119,15 +119,14 @@ func (v literalVisitor) within(e ast.Expr) {
 	}
 }
 
-// literalOperators are those beside which literals are visited; true are comparisons, which
-// read a string as the type of the other side.
+// literalOperators lists the operators whose literal operands are visited. The value is true for comparisons, which
+// parse a string as the type of the other operand.
 var literalOperators = map[string]bool{
 	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true,
 	"+": false, "-": false, "*": false, "/": false, "%": false,
 }
 
-// ofColumns reports whether an expression has columns in it: it has no value before there
-// is a row.
+// referencesColumns reports whether e references a column and so cannot be evaluated without a row.
 func ofColumns(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.ColumnRef:

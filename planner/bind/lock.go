@@ -12,14 +12,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lockWords are what PostgreSQL calls the strengths of locks.
+// lockClauseNames maps each lock strength to its name in PostgreSQL's error messages.
 var lockWords = map[ast.LockStrength]string{
 	ast.ForKeyShare: "FOR KEY SHARE", ast.ForShare: "FOR SHARE",
 	ast.ForNoKeyUpdate: "FOR NO KEY UPDATE", ast.ForUpdate: "FOR UPDATE",
 }
 
-// refuseLocking refuses a FOR UPDATE where the rows of the result are not rows of a
-// table.
+// checkLockingAllowed rejects a locking clause if the result rows do not correspond to individual table rows.
 func refuseLocking(s *ast.Select, sel *selection) error {
 	if len(s.Locking) == 0 {
 		return nil
@@ -50,8 +49,8 @@ func refuseLocking(s *ast.Select, sel *selection) error {
 	return pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with %s", words, what)
 }
 
-// locking binds FOR UPDATE and its kin: it says of each table how it is locked. Of several
-// clauses the strongest counts, and NOWAIT before SKIP LOCKED.
+// locking binds FOR UPDATE, FOR SHARE and similar clauses by setting each table's lock mode. If several clauses
+// cover a table, the strongest mode wins, and NOWAIT takes precedence over SKIP LOCKED.
 func (b *Binder) locking(list []ast.Locking, from *source) error {
 	for i := range list {
 		l := &list[i]
@@ -73,7 +72,8 @@ func (b *Binder) locking(list []ast.Locking, from *source) error {
 	return nil
 }
 
-// mayLock notes what who reads a table needs to lock its rows.
+// requireLockPrivilege records the UPDATE privilege needed to lock t's rows, and applies t's row security policies
+// for UPDATE.
 func (b *Binder) mayLock(t *logical.Table) (err error) {
 	if t.Table.View != nil {
 		return pgerror.New(pgerror.WrongObjectType, "cannot lock rows in materialized view \"%s\"", t.Table.Name)
@@ -86,7 +86,7 @@ func (b *Binder) mayLock(t *logical.Table) (err error) {
 	return err
 }
 
-// lockedTables are the tables in FROM that a clause means: all, or those that it names.
+// lockedTables returns the tables that a locking clause covers: those in its OF list, or else all tables in FROM.
 func (b *Binder) lockedTables(l *ast.Locking, from *source) ([]*logical.Table, error) {
 	words := lockWords[l.Strength]
 	if len(l.Of) == 0 {
@@ -111,8 +111,8 @@ func (b *Binder) lockedTables(l *ast.Locking, from *source) ([]*logical.Table, e
 	return tables, nil
 }
 
-// lockable are the tables that a relation is, or has its rows from. Where it is named it has to have
-// some. It notes the privilege that is needed on each view on the way.
+// lockableTables returns the base tables that r's rows come from. If named is true, r appears in an OF list, and it
+// is an error if r cannot be locked. The required privilege is recorded for each view along the way.
 func (b *Binder) lockable(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
 	what := ""
 	switch r := r.(type) {

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lockTable binds LOCK TABLE. The weak modes are those that statements take by themselves. They keep
-// nobody out but who changes the table, and that is found without a lock.
+// lockTable binds LOCK TABLE. It takes no lock for the three weakest modes, which ordinary statements acquire
+// implicitly. Those modes only conflict with DDL, and such conflicts are detected without a lock.
 func (b *Binder) lockTable(s *ast.LockTable) (*plan.Plan, error) {
 	out := &plan.LockTable{NoWait: s.NoWait}
 	switch s.Mode {

@@ -12,17 +12,21 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// Meanings are what the parts of a query were bound to, for who writes the query anew.
+// QueryBindings records what each node of a query's syntax tree was bound to. The deparser uses it to turn the
+// query back into SQL text.
 type Meanings struct {
 	Query *ast.Select
-	// Bound are its expressions, and Columns what its names stand for: several for a star.
+	// Bound maps each expression to its bound form. Columns maps each column reference to the columns that it
+	// denotes, of which a * has several.
 	Bound   map[ast.Expr]expr.Expr
 	Columns map[*ast.ColumnRef][]Referent
-	// Tables are those in its FROMs, but for queries of WITH and relations of the system.
+	// Tables maps the table references in FROM clauses to their descriptors. It omits WITH queries and system
+	// relations.
 	Tables map[*ast.Table]*catalog.Table
-	// Sequences are the sequences in its FROMs.
+	// Sequences maps the references to sequences in FROM clauses to their OIDs.
 	Sequences map[*ast.Table]object.OID
-	// Names are those of the columns of each item of a FROM, and of those that a join has merged.
+	// Names holds the column names of each FROM item. Merged holds the names of the columns that each USING or
+	// NATURAL join merges.
 	Names  map[ast.TableExpr][]string
 	Merged map[*ast.Join][]string
 
@@ -30,27 +34,27 @@ type Meanings struct {
 	selections map[*ast.Select]*selection
 	items      map[*relation]ast.TableExpr
 	owners     map[logical.ColumnID]Referent
-	replace    func(ast.Expr) (expr.Expr, error) // while Again is at work
+	replace    func(ast.Expr) (expr.Expr, error) // set while Rebind is running
 }
 
-// Referent is a column of an item of FROM.
+// ColumnOrigin identifies a column of a FROM item.
 type Referent struct {
-	From ast.TableExpr // nil: it is made of columns of several
-	Name string        // that it has now; empty: the whole row
+	From ast.TableExpr // nil if the column is computed from several items
+	Name string        // the column's current name; empty for a whole-row reference
 	Type datum.Type
 }
 
-// ViewMeanings binds the query of a view.
+// BindViewQuery binds a view's stored query and returns its bindings.
 func ViewMeanings(ctx context.Context, view *catalog.Table, c Config) (*Meanings, error) {
 	b := New(ctx, c)
-	s, _, err := b.enterView(view) // it is not left: Again reads literals as the view does
+	s, _, err := b.enterView(view) // stay in the view's context, so Rebind parses literals with its settings
 	if err != nil {
 		return nil, err
 	}
 	return b.meaningsOf(s)
 }
 
-// QueryMeanings binds the text of a query.
+// BindQueryText parses and binds a query and returns its bindings.
 func QueryMeanings(ctx context.Context, text string, c Config) (*Meanings, error) {
 	b := New(ctx, c)
 	stmt, err := b.parse(text)
@@ -74,7 +78,7 @@ func (b *Binder) meaningsOf(s *ast.Select) (*Meanings, error) {
 	return b.meanings, err
 }
 
-// Output are the names and types of the columns of a query, or of one within it.
+// Output returns the names and types of the output columns of s, which is the query or one of its subqueries.
 func (m *Meanings) Output(s *ast.Select) (names []string, types []datum.Type) {
 	if sel := m.selections[s]; sel != nil {
 		for i := range sel.items {
@@ -84,8 +88,8 @@ func (m *Meanings) Output(s *ast.Select) (names []string, types []datum.Type) {
 	return names, types
 }
 
-// Again binds an expression once more, without a scope. replace is asked first for each part of it: where that gives
-// nil the part is bound as ever.
+// Rebind binds e again, without any columns in scope. It first calls replace for each subexpression. If replace
+// returns nil, the subexpression is bound normally.
 func (m *Meanings) Again(e ast.Expr, replace func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	around := m.replace
 	defer func() { m.replace = around }()
@@ -93,7 +97,7 @@ func (m *Meanings) Again(e ast.Expr, replace func(ast.Expr) (expr.Expr, error)) 
 	return m.binder.Expr(e, &Clause{})
 }
 
-// expr is Binder.expr.
+// expr wraps Binder.expr and records the result.
 func (m *Meanings) expr(e ast.Expr, p *Clause) (x expr.Expr, err error) {
 	if err := m.binder.growBy(nodeBytes); err != nil {
 		return nil, err
@@ -116,7 +120,7 @@ func (m *Meanings) expr(e ast.Expr, p *Clause) (x expr.Expr, err error) {
 	return x, nil
 }
 
-// The methods that follow do nothing where m is nil.
+// The note methods below do nothing if m is nil.
 
 func (m *Meanings) noteSelection(s *ast.Select, sel *selection) {
 	if m != nil {
@@ -166,7 +170,7 @@ func (m *Meanings) noteMerged(e *ast.Join, r *relation) {
 	}
 }
 
-// noteColumn notes the column that a name stands for, or one more of a star.
+// noteColumn records the column that ref denotes. For a *, before is the number of columns already recorded.
 func (m *Meanings) noteColumn(ref *ast.ColumnRef, r *relation, c scopeColumn, before int) {
 	if m != nil {
 		m.Columns[ref] = append(slices.Clip(m.Columns[ref][:before]), m.referent(r, c))
@@ -175,7 +179,7 @@ func (m *Meanings) noteColumn(ref *ast.ColumnRef, r *relation, c scopeColumn, be
 
 func (m *Meanings) referent(r *relation, c scopeColumn) Referent {
 	item := m.items[r]
-	if _, plain := c.x.(*expr.Column); item == nil && plain { // of USING
+	if _, plain := c.x.(*expr.Column); item == nil && plain { // a column merged by USING
 		return m.owners[c.index]
 	}
 	if e, ok := item.(*ast.Table); ok && m.Tables[e] != nil && c.attr > 0 && e.Columns == nil {

@@ -11,25 +11,27 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Names in the statement that a MERGE is bound as; nobody else's have blanks at their ends.
+// Internal names in the statement that a MERGE is rewritten to. The surrounding spaces keep them distinct from user
+// names.
 const (
-	mergeRows   = " merge rows "   // the source's rows, with what they met
-	mergeSource = " merge source " // a join without a name
-	mergeNew    = " merge new "    // those that met none
-	mergeKey    = " merge key "    // of the row that was met; a number follows
-	mergeClause = " merge clause " // the number of the clause that a row is for, from 1; 0: of none that is MATCHED
+	mergeRows   = " merge rows "   // WITH query: the source rows joined to the target
+	mergeSource = " merge source " // alias for a source that is an unaliased join
+	mergeNew    = " merge new "    // WITH query and clause number column for unmatched source rows
+	mergeKey    = " merge key "    // prefix of the numbered key columns of the matched row
+	mergeClause = " merge clause " // column: the row's WHEN MATCHED clause, from 1; 0 if unmatched
 )
 
-// isMergeColumn reports whether a column is one of those beside the source's: they are not a part of its rows.
+// isMergeColumn reports whether name is one of the internal columns that the MERGE rewrite adds to the source rows.
 func isMergeColumn(name string) bool {
 	return name == mergeNew || name == mergeClause || strings.HasPrefix(name, mergeKey)
 }
 
-// maxMergeClauses bounds the clauses of a MERGE: each is a statement.
+// maxMergeClauses limits the WHEN clauses of a MERGE, because each one becomes a statement.
 const maxMergeClauses = 64
 
-// merge binds MERGE as a query with WITH: one part joins the source with the table and says which clause each row is
-// for, and for each clause there is an INSERT, UPDATE or DELETE. It returns a row for each that was written.
+// merge binds MERGE by rewriting it as a query with a WITH clause. One WITH query joins the source to the target
+// and picks the WHEN clause for each row. Each WHEN clause becomes an INSERT, UPDATE or DELETE. The main query
+// returns one row per row written.
 func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 	m := &merger{statement: s, with: &ast.With{Pos: s.Pos}}
 	if s.With != nil {
@@ -70,18 +72,19 @@ func (b *Binder) merge(s *ast.Merge) (*plan.Plan, error) {
 	return p, nil
 }
 
-// merger makes the statement that a MERGE is bound as.
+// mergeRewriter builds the statement that a MERGE is rewritten to.
 type merger struct {
 	statement *ast.Merge
 	table     *catalog.Table
-	target    string // the names by which the clauses know the table, and the source
+	target    string // target and source are the names or aliases that the WHEN clauses use
 	source    string
 	with      *ast.With
-	// The queries of with that write. They are carried out in this order, so that keys are freed before they are taken.
+	// The names of the data-modifying WITH queries. Deletes run first and inserts last, so that keys are freed
+	// before they are reused.
 	deletes, updates, inserts []string
 }
 
-// check names the two sides, and refuses clauses that no row can reach.
+// check determines the names of the target and the source, and rejects unreachable WHEN clauses.
 func (m *merger) check() error {
 	s := m.statement
 	if m.target = s.Table.Alias; m.target == "" {
@@ -122,12 +125,12 @@ func (m *merger) check() error {
 	return nil
 }
 
-// add adds a query to WITH.
+// add appends a query to the WITH clause.
 func (m *merger) add(name string, q ast.Statement) {
 	m.with.Tables = append(m.with.Tables, ast.CTE{Pos: m.statement.Pos, Name: name, Query: q})
 }
 
-// write adds the queries that find and write the rows.
+// addQueries adds the WITH queries that match and write the rows.
 func (m *merger) write() error {
 	s := m.statement
 	join := &ast.Join{Pos: s.Pos, Kind: ast.InnerJoin, Left: s.Source, Right: &s.Table, On: s.On}
@@ -155,7 +158,8 @@ func (m *merger) write() error {
 	return nil
 }
 
-// choice is the number of the first clause, of those for rows that are there or of those for new ones, that a row is for.
+// clauseSelector returns a CASE expression that yields the number of the first WHEN clause that applies to a row.
+// It considers the NOT MATCHED clauses if isNew is true, and the MATCHED clauses otherwise.
 func (m *merger) choice(isNew bool, before ...ast.When) ast.Expr {
 	c := &ast.Case{Pos: m.statement.Pos, Whens: before}
 	for i, clause := range m.statement.Clauses {
@@ -171,7 +175,7 @@ func (m *merger) choice(isNew bool, before ...ast.When) ast.Expr {
 	return c
 }
 
-// clause adds what a clause writes.
+// clause adds the INSERT, UPDATE or DELETE for one WHEN clause.
 func (m *merger) clause(c *ast.MergeClause, number int) error {
 	var q ast.Statement
 	done := []ast.SelectItem{{Expr: &ast.Literal{Kind: ast.Bool, Text: "true"}}}
@@ -207,7 +211,8 @@ func (m *merger) clause(c *ast.MergeClause, number int) error {
 	return nil
 }
 
-// values are those that an INSERT gives to its columns. A column that gets its default is left out.
+// values converts the VALUES row of an INSERT action to a select list and sets in.Columns to match. It omits the
+// columns whose value is DEFAULT.
 func (m *merger) values(in *ast.Insert) (items []ast.SelectItem, err error) {
 	columns := in.Columns
 	if in.Columns = nil; in.Source == nil {
@@ -236,7 +241,7 @@ func (m *merger) values(in *ast.Insert) (items []ast.SelectItem, err error) {
 	return items, nil
 }
 
-// result returns a row for each that was written.
+// result builds the main query, which returns one row per row written.
 func (m *merger) result() *ast.Select {
 	yes := []ast.SelectItem{{Expr: &ast.Literal{Kind: ast.Bool, Text: "true"}}}
 	var all *ast.Select
@@ -254,12 +259,13 @@ func (m *merger) result() *ast.Select {
 	return all
 }
 
-// rows are those of a query of WITH, under the source's name.
+// rows returns a FROM list that reads the named WITH query under the source's name.
 func (m *merger) rows(query string) []ast.TableExpr {
 	return []ast.TableExpr{&ast.Table{Pos: m.statement.Pos, Name: ast.TableName{Name: query}, Alias: m.source}}
 }
 
-// met is the condition that a row of the table is the one that was met, and is for a clause.
+// matchedRowCondition returns the condition that joins a target row to the source row that matched it, restricted
+// to the given WHEN clause.
 func (m *merger) met(clause int) ast.Expr {
 	all := &ast.And{Pos: m.statement.Pos, Args: []ast.Expr{m.isFor(clause)}}
 	for i, k := range m.table.PrimaryKey {

@@ -5,14 +5,14 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// mergeJoin is the source of a MERGE that is a join without a name. Its clauses know the relations of the join by their
-// own names, but read them from queries of WITH, which have the columns of all in one row.
+// mergeSourceJoin handles a MERGE source that is a join without an alias. The WHEN clauses refer to the joined
+// relations by their own names, but actually read from WITH queries in which all the columns form one row.
 type mergeJoin struct {
 	join      *ast.Join
-	relations []relation // with the columns that are in that row
+	relations []relation // the joined relations, with their columns in that row
 }
 
-// bind binds the join, and adds the relation mergeSource, which has the columns of all its relations.
+// bind binds the join and adds a relation named mergeSource that has the columns of all joined relations.
 func (m *mergeJoin) bind(b *Binder, f *source) (logical.Relation, error) {
 	first := len(f.scope.relations)
 	rows, err := b.join(f, m.join)
@@ -36,7 +36,7 @@ func (m *mergeJoin) bind(b *Binder, f *source) (logical.Relation, error) {
 	return rows, b.growBy(len(all.columns) * columnBytes)
 }
 
-// split adds the relations of the join to a scope. Their columns are the first ones of all.
+// split adds the joined relations to f's scope under their own names, mapped to the leading columns of all.
 func (m *mergeJoin) split(f *source, all *relation) {
 	next := 0
 	for _, r := range m.relations {

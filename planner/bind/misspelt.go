@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// maxMisspelt is how many characters of a name may be wrong for another to be suggested.
+	// maxEditDistance is the largest edit distance at which a column name is suggested.
 	maxMisspelt = 3
-	// maxCompared bounds the columns that a misspelt name is compared with.
+	// maxSuggestionCandidates limits the number of columns that a misspelled name is compared with.
 	maxCompared = 4096
 )
 
-// suggest adds to the error about a column that does not exist the one or two that were meant, as PostgreSQL
-// does: those with the nearest names, where there are no more of them.
+// suggestColumns adds a hint with the closest column names to an undefined-column error. Like PostgreSQL, it adds
+// no hint if more than two names are equally close.
 func (b *Binder) suggest(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 	name, qualifier := ref.Parts[len(ref.Parts)-1], ""
 	if len(ref.Parts) > 1 {

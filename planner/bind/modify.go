@@ -25,7 +25,7 @@ func (b *Binder) update(s *ast.Update) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := m.bind(s.Where, s.Returning); err != nil { // first: it says what type a parameter has that SET uses, too
+	if err := m.bind(s.Where, s.Returning); err != nil { // before SET, so that WHERE determines the types of shared parameters
 		return nil, err
 	}
 	a := assigner{binder: b, target: m.target, table: m.table.Table, place: &Clause{Name: "UPDATE", Scope: m.scope}}
@@ -49,16 +49,16 @@ func (b *Binder) delete(s *ast.Delete) (*plan.Plan, error) {
 	return m.plan(&assigner{binder: b, table: m.table.Table})
 }
 
-// modification is an UPDATE or DELETE while it is bound.
+// modifyBinder holds the state for binding an UPDATE or DELETE.
 type modification struct {
 	binder *Binder
 	kind   command.WriteKind
-	table  *logical.Table // that is changed
-	target *written       // as the statement names it
-	from   *source        // FROM or USING; nil: none
-	scope  *Scope         // the table, and what is in from
+	table  *logical.Table // the base table that is modified
+	target *written       // the table or view that the statement names
+	from   *source        // the FROM or USING clause, or nil
+	scope  *Scope         // the target table and the relations in from
 	where  expr.Expr
-	// columns and project are those of RETURNING; nil: none.
+	// columns and project describe the RETURNING list. Both are nil if there is none.
 	columns []session.Column
 	project []expr.Expr
 }
@@ -106,7 +106,8 @@ func (m *modification) bind(where ast.Expr, returning []ast.SelectItem) (err err
 	return err
 }
 
-// plan has partitions find and change the objects, where these know all that it takes.
+// plan builds the statement's plan. If possible, the whole statement is pushed down, so that the partitions find
+// and modify the rows themselves.
 func (m *modification) plan(a *assigner) (*plan.Plan, error) {
 	b, t := m.binder, m.table.Table
 	out := &plan.Modify{Kind: m.kind, Table: t, Returning: m.columns != nil}
@@ -126,7 +127,8 @@ func (m *modification) plan(a *assigner) (*plan.Plan, error) {
 	return p, err
 }
 
-// root completes out, or has a query find the rows.
+// root completes and returns out if the statement can be pushed down. Otherwise it returns a plan that finds the
+// rows with a query.
 func (m *modification) root(a *assigner, out *plan.Modify, secure expr.Expr) (root plan.Root, err error) {
 	volatile, err := a.volatileSource()
 	if err != nil {
@@ -152,7 +154,7 @@ func (m *modification) root(a *assigner, out *plan.Modify, secure expr.Expr) (ro
 	return out, err
 }
 
-// rekeys reports whether the statement may give objects other primary keys.
+// changesPrimaryKey reports whether the statement may change the primary key of a row.
 func (m *modification) rekeys(a *assigner) (bool, error) {
 	var found *plan.Access
 	for _, s := range a.set {
@@ -176,13 +178,14 @@ func (m *modification) rekeys(a *assigner) (bool, error) {
 	return plan.RegeneratesKey(a.table, a.plain())
 }
 
-// oneForm reports whether equal values of a type are the same, as 1.0 and 1.00 are not, or 'a' and 'A' of citext.
+// hasUniqueRepresentation reports whether equal values of type t are always identical. Counterexamples are 1.0 and
+// 1.00 in numeric, and 'a' and 'A' in citext.
 func oneForm(t datum.Type) bool {
 	_, _, scaled := t.PrecisionScale()
 	return index.Exact(t) || t.Is(datum.Numeric) && scaled
 }
 
-// Named are the objects that the condition means, which is about the table alone.
+// targetAccess returns the access path for the WHERE clause, which must reference only the target table.
 func (m *modification) named() (*plan.Access, error) {
 	where, err := expr.MapColumnsWithin(m.binder.Context, m.where, func(id logical.ColumnID) int { return id - m.table.Base })
 	if err != nil {
@@ -191,7 +194,8 @@ func (m *modification) named() (*plan.Access, error) {
 	return m.binder.optimizer.Restrict(&plan.Program{}, m.table.Table, nil, where)
 }
 
-// names reports whether an access means one object at most, with a value in a column of its key.
+// fixesKeyColumn reports whether acc selects at most one row, and requires the primary key column at position key
+// to equal x.
 func names(acc *plan.Access, key int, x expr.Expr) bool {
 	if !acc.Single() || len(acc.Alternatives) == 0 {
 		return false
@@ -206,14 +210,15 @@ func names(acc *plan.Access, key int, x expr.Expr) bool {
 	return expr.Same(have, value) || ok && both && !c.Value.IsNull() && datum.Equal(c.Value, d.Value)
 }
 
-// asks reports whether the statement has queries, or functions of the session, that have to be run for each
-// row. others are its expressions beside what it sets; nil: none.
+// needsCoordinator reports whether the assignments, or the statement's other expressions in others, need something
+// per row that partitions cannot evaluate: a subquery, a session function or a sequence value. Elements of others
+// may be nil.
 func (a *assigner) asks(others ...expr.Expr) bool {
 	byRow := func(x expr.Expr) bool { return x != nil && !optimize.Remote(x) }
 	return slices.ContainsFunc(others, byRow) || slices.ContainsFunc(a.set, func(s assigned) bool { return s.serial || byRow(s.Value) })
 }
 
-// ownColumns gives the expressions the positions of the table's columns.
+// rebaseColumns renumbers the columns in the statement's expressions so that they are indexes into the table's row.
 func (m *modification) ownColumns(a *assigner) (err error) {
 	if m.table.Base == 0 {
 		return nil
@@ -233,7 +238,7 @@ func (m *modification) ownColumns(a *assigner) (err error) {
 	return err
 }
 
-// returning binds RETURNING; nil columns where there is none.
+// returning binds a RETURNING list. The returned columns are nil if the list is empty.
 func (b *Binder) returning(list []ast.SelectItem, sc *Scope) ([]session.Column, []expr.Expr, error) {
 	if len(list) == 0 {
 		return nil, nil, nil
@@ -279,7 +284,8 @@ func (b *Binder) partitionNumber(e ast.Expr) (expr.Expr, error) {
 	return x, At(err, e)
 }
 
-// ColumnByName finds a column that a statement may assign to.
+// ColumnByName returns the index of the named column of t, for use as an assignment target. It rejects system
+// columns.
 func ColumnByName(t *catalog.Table, name ast.Ident) (int, error) {
 	for i, c := range t.Columns {
 		if !c.Dropped && c.Name == name.Name {
@@ -292,7 +298,7 @@ func ColumnByName(t *catalog.Table, name ast.Ident) (int, error) {
 	return 0, pgerror.New(pgerror.UndefinedColumn, "column %q of relation %q does not exist", name.Name, t.Name).At(name.Position())
 }
 
-// assign coerces a value to a column that it is stored in.
+// assign coerces x to the type of column c, using an assignment cast.
 func assign(x expr.Expr, c *catalog.Column, n ast.Node) (expr.Expr, error) {
 	if !expr.CanCoerce(x.Type(), c.Type, expr.Assignment) {
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "column %q is of type %s but expression is of type %s",
@@ -309,8 +315,8 @@ func assign(x expr.Expr, c *catalog.Column, n ast.Node) (expr.Expr, error) {
 	return out, err
 }
 
-// defaultOf is the expression of a column's default: nil for a serial column,
-// whose value a sequence gives.
+// defaultOf returns the default expression of a column. It returns nil for a serial column, whose value comes from
+// a sequence.
 func (b *Binder) defaultOf(c *catalog.Column) (expr.Expr, error) {
 	value := b.Config.Catalog.DefaultOf(c)
 	switch {
@@ -322,10 +328,10 @@ func (b *Binder) defaultOf(c *catalog.Column) (expr.Expr, error) {
 	return expr.Decode(value.Expr)
 }
 
-// assigner binds the SET of an UPDATE or of ON CONFLICT DO UPDATE.
+// setClauseBinder binds the SET clause of an UPDATE or of ON CONFLICT DO UPDATE.
 type assigner struct {
 	binder *Binder
-	target *written // whose names the columns have
+	target *written // the table or view in which column names are resolved
 	table  *catalog.Table
 	place  *Clause
 	set    []assigned
@@ -333,9 +339,9 @@ type assigner struct {
 
 type assigned struct {
 	command.Assignment
-	// serial says that the column's sequence gives the value.
+	// serial is true if the value comes from the column's sequence.
 	serial bool
-	// part says that single elements are set.
+	// subscripted is true if only elements or slices of the column are assigned.
 	part bool
 }
 
@@ -380,7 +386,7 @@ func (a *assigner) assignments(list []ast.Assignment) error {
 	return nil
 }
 
-// column finds a column that is set for the first time.
+// column resolves an assignment target, and fails if the column is already assigned.
 func (a *assigner) column(name ast.Ident) (int, error) {
 	i, err := a.target.column(name)
 	if err != nil {
@@ -395,7 +401,7 @@ func (a *assigner) column(name ast.Ident) (int, error) {
 	return i, nil
 }
 
-// columnsOf binds (a, b) = (SELECT x, y ...).
+// assignFromSubquery binds (a, b) = (SELECT x, y ...).
 func (a *assigner) columnsOf(names []ast.Ident, value *ast.Subquery) error {
 	values, err := a.binder.rowQuery(value, len(names), a.place, a.target)
 	if err != nil {
@@ -409,7 +415,8 @@ func (a *assigner) columnsOf(names []ast.Ident, value *ast.Subquery) error {
 	return nil
 }
 
-// assignment sets a column. x is the value where that is bound already.
+// assignment binds the assignment of value to one column. x is the bound form of value, or nil if it is not bound
+// yet.
 func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error {
 	i, err := a.column(name)
 	if err != nil {
@@ -419,13 +426,13 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error
 	serial := false
 	if c.Generated != nil {
 		if _, ok := value.(*ast.Default); ok {
-			return nil // it is computed in any case
+			return nil // generated columns are always recomputed
 		}
 		return pgerror.New(pgerror.GeneratedAlways, "column %q can only be updated to DEFAULT", c.Name).
 			WithDetail("Column %q is a generated column.", c.Name)
 	}
 	_, byDefault := value.(*ast.Default)
-	if views := a.target.views; byDefault && len(views) > 0 && !c.Always { // what is below the view has no say
+	if views := a.target.views; byDefault && len(views) > 0 && !c.Always { // defaults of the relations under the view do not apply
 		if x, err = a.binder.defaultOf(cmp.Or(a.binder.viewDefault(views[:1], i), &catalog.Column{Type: c.Type})); err != nil {
 			return err
 		}
@@ -454,7 +461,7 @@ func (a *assigner) assignment(name ast.Ident, value ast.Expr, x expr.Expr) error
 	return nil
 }
 
-// plain are the assignments as they were written.
+// allAssignments returns all assignments in the order in which they were written.
 func (a *assigner) plain() []command.Assignment {
 	out := make([]command.Assignment, len(a.set))
 	for i := range a.set {
@@ -463,14 +470,14 @@ func (a *assigner) plain() []command.Assignment {
 	return out
 }
 
-// others are the assignments to columns that are not in the primary key.
+// nonKeyAssignments returns the assignments to columns outside the primary key.
 func (a *assigner) others() []command.Assignment {
 	return slices.DeleteFunc(a.plain(), func(s command.Assignment) bool { return slices.Contains(a.table.PrimaryKey, s.Column) })
 }
 
-// inPlace reports whether partitions can carry out the assignments of ON CONFLICT DO UPDATE: objects keep their keys. The
-// row that was to be created begins at excluded, and has the values of the one that is there in the columns of
-// the arbiter.
+// canUpdateInPlace reports whether partitions can apply the assignments of ON CONFLICT DO UPDATE themselves, which
+// requires that primary keys stay unchanged. excluded is the first column number of the row proposed for insertion.
+// That row equals the existing row in the arbiter columns.
 func (a *assigner) inPlace(arbiter []int, excluded int) (bool, error) {
 	if rekeys, err := plan.RegeneratesKey(a.table, a.plain()); rekeys || err != nil {
 		return false, err
@@ -491,8 +498,8 @@ func (a *assigner) inPlace(arbiter []int, excluded int) (bool, error) {
 	return !volatile, err
 }
 
-// setsFromNew is the part of a program that takes the columns which change from a new row, and names those that get the next value
-// of their sequence.
+// assignFromNewRow adds pushed-down assignments to m that copy each changed column from the new row, which the
+// coordinator computes. It also lists in m.Serial the columns that take the next value of their sequence.
 func (a *assigner) setsFromNew(m *plan.ModifyRows, set []command.Assignment) error {
 	t := a.table
 	changed, err := plan.Regenerates(t, set)
@@ -515,8 +522,8 @@ func (a *assigner) setsFromNew(m *plan.ModifyRows, set []command.Assignment) err
 	return nil
 }
 
-// volatileSource reports whether a generated column is computed from something that an update sets to what
-// may differ each time it is evaluated: then it has to be evaluated once, before.
+// generatedFromVolatile reports whether the update both assigns a volatile expression and recomputes a generated
+// column. The expression must then be evaluated once, before the generated column.
 func (a *assigner) volatileSource() (bool, error) {
 	for _, s := range a.set {
 		if s.Value != nil && expr.VolatilityOf(s.Value) == expr.Volatile {

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// byQuery has a query find the rows that are changed, and compute what becomes of them: for FROM and
-// USING, and for subqueries that know of the row.
+// planWithQuery plans an UPDATE or DELETE in which a query finds the target rows and computes their new values.
+// This is needed for FROM, USING and correlated subqueries, among other cases.
 func (m *modification) byQuery(a *assigner, checks []command.RowCheck, rekeys bool) (*plan.ModifyRows, error) {
 	t := m.table.Table
 	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.binder.merging}
@@ -50,7 +50,8 @@ func (m *modification) byQuery(a *assigner, checks []command.RowCheck, rekeys bo
 	return out, nil
 }
 
-// newRow is the table's row as it will be; of what is deleted without RETURNING, the key.
+// newRow returns the table's row with the assignments applied. For a DELETE without RETURNING, all columns but the
+// primary key are NULL.
 func (m *modification) newRow(set []command.Assignment) []logical.Column {
 	t := m.table.Table
 	row := make([]logical.Column, len(t.Columns))
@@ -67,8 +68,8 @@ func (m *modification) newRow(set []command.Assignment) []logical.Column {
 	return row
 }
 
-// output makes RETURNING expressions over the rows of the query, which gets what they need beside the
-// table's new row.
+// mapReturning rewrites the RETURNING expressions to read q's output. Columns that they need from outside the
+// table's new row are appended to that output.
 func (m *modification) output(q *logical.Select, out *plan.ModifyRows) error {
 	places := map[logical.ColumnID]int{}
 	for _, x := range m.project {

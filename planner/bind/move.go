@@ -20,9 +20,9 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	}
 	b.Need(t.OID, privilege.Move)
 	if t.Grouped() {
-		return nil, pgerror.New(pgerror.WrongObjectType, "rows of table %q do not move one by one", t.Name).
-			WithDetail("They live in groups, and move with them.").
-			WithHint("MOVE GROUP %s WHERE ... moves groups.", t.Placement.Group.Name)
+		return nil, pgerror.New(pgerror.WrongObjectType, "cannot move individual rows of table %q", t.Name).
+			WithDetail("The rows belong to placement groups and move with them.").
+			WithHint("Use MOVE GROUP %s WHERE ... to move placement groups.", t.Placement.Group.Name)
 	}
 	r, err := b.tableRelation(t, &s.Table, 0)
 	if err != nil {
@@ -55,7 +55,8 @@ func (b *Binder) move(s *ast.Move) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
 }
 
-// moveCondition binds the WHERE of a MOVE. Partitions judge it, so its subqueries are run once, before, where they can be.
+// moveCondition binds the WHERE clause of a MOVE. Partitions evaluate the clause, so its subqueries are made
+// uncorrelated if possible and run once beforehand.
 func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
 	if x, err := b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc, once: true}); err == nil {
 		return x, nil
@@ -63,8 +64,8 @@ func (b *Binder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
 	return b.Condition(where, "WHERE", &Clause{Name: "WHERE", Scope: sc})
 }
 
-// keyInQuery is the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)": a query finds the rows, where
-// partitions cannot judge them.
+// conditionAsSubquery rewrites the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)". It is
+// used if partitions cannot evaluate the condition themselves.
 func keyInQuery(s *ast.Move, t *catalog.Table) ast.Expr {
 	key := &ast.ColumnRef{Parts: []string{"ctid"}}
 	if len(t.PrimaryKey) == 1 {
@@ -73,7 +74,7 @@ func keyInQuery(s *ast.Move, t *catalog.Table) ast.Expr {
 	return &ast.In{X: key, Query: &ast.Select{Items: []ast.SelectItem{{Expr: key}}, From: []ast.TableExpr{&s.Table}, Where: s.Where}}
 }
 
-// destination binds where a MOVE moves to, and what it has to know of each object for that.
+// destination binds the TO clause of a MOVE and projects the columns that are needed to move each row.
 func (b *Binder) destination(s *ast.Move, m *plan.Move) (err error) {
 	if s.Pin == ast.WithoutPin {
 		m.Pin = catalog.Unpin

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// moveGroups binds MOVE GROUP: it looks for groups in all tables that have them. A table may get them
-// later, so the plan is not kept.
+// movePlacementGroups binds MOVE GROUP, which searches all tables that share the named placement groups. The plan
+// is not cacheable, because another table may join them later.
 func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 	tables, err := b.groupTables(s.Table.Name)
 	if err != nil {
@@ -49,7 +49,7 @@ func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 			}
 			b.needConditionColumns(t, own)
 		}
-		secure, err := b.visible(t, catalog.SelectRows) // a group is found by the rows that its sender may see, and moves whole
+		secure, err := b.visible(t, catalog.SelectRows) // only visible rows select a placement group, but all of its rows move
 		if err != nil {
 			return nil, err
 		}
@@ -69,8 +69,8 @@ func (b *Binder) moveGroups(s *ast.Move) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "MOVE", Root: root}, nil
 }
 
-// needConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads. The number of
-// groups that were moved tells which keys each table has.
+// requireConditionColumns requires SELECT on the columns of t that the condition of a MOVE GROUP reads, because the
+// number of placement groups moved reveals which keys the table contains.
 func (b *Binder) needConditionColumns(t *catalog.Table, where expr.Expr) {
 	columns := make(map[int]bool)
 	expr.Columns(where, columns)
@@ -82,8 +82,8 @@ func (b *Binder) needConditionColumns(t *catalog.Table, where expr.Expr) {
 	}
 }
 
-// groupTables finds the tables that have the groups of a name: in its schema, or in the first one of the
-// search path that has some.
+// placementGroupTables returns the tables that share the placement groups named n. It looks in n's schema or, if n
+// is unqualified, in the first schema of the search path that has such tables.
 func (b *Binder) groupTables(n ast.TableName) ([]*catalog.Table, error) {
 	path := b.Path()
 	if n.Schema != "" {
@@ -98,21 +98,21 @@ func (b *Binder) groupTables(n ast.TableName) ([]*catalog.Table, error) {
 			return tables, nil
 		}
 	}
-	err := pgerror.New(pgerror.UndefinedObject, "groups %q do not exist", Qualified(n)).At(n.Position())
+	err := pgerror.New(pgerror.UndefinedObject, "placement group %q does not exist", Qualified(n)).At(n.Position())
 	if found, failed := b.Lookup(n); failed == nil && found.Table != nil && found.Table.Grouped() {
-		return nil, err.WithHint("The groups of table \"%s\" have the name %s.", found.Table.Name, found.Table.Placement.Group.Name)
+		return nil, err.WithHint("The placement group of table \"%s\" is named %s.", found.Table.Name, found.Table.Placement.Group.Name)
 	}
-	return nil, err.WithHint("Tables get groups by option %q.", catalog.GroupOption)
+	return nil, err.WithHint("Use the table option %q to define placement groups.", catalog.GroupOption)
 }
 
-// ofGroups refuses conditions that do not hold for all rows of a group or for none.
+// checkPlacementGroupCondition rejects a condition that could match only some of the rows of a placement group.
 func ofGroups(t *catalog.Table, where expr.Expr, s *ast.Move) error {
 	columns := make(map[int]bool)
 	expr.Columns(where, columns)
 	for i := range columns {
 		if !slices.Contains(t.PrimaryKey[:t.Placement.Group.Columns], i) && i != len(t.Columns)+catalog.PartitionColumn {
-			return pgerror.New(pgerror.InvalidColumnReference, "WHERE of MOVE GROUP names a column that is not one of the group").
-				WithHint("Groups are told apart by %s, and by _partition.", strings.Join(groupNames(t), ", ")).At(s.Where.Position())
+			return pgerror.New(pgerror.InvalidColumnReference, "WHERE clause of MOVE GROUP references a column outside the placement group key").
+				WithHint("The condition can reference only %s and _partition.", strings.Join(groupNames(t), ", ")).At(s.Where.Position())
 		}
 	}
 	return nil
@@ -126,7 +126,8 @@ func groupNames(t *catalog.Table) []string {
 	return names
 }
 
-// sameColumn is the column of a table that column i of another one with the same groups stands for.
+// correspondingColumn maps column i of table from to the equivalent column of table to. The two tables must share
+// their placement groups.
 func sameColumn(from, to *catalog.Table, i int) int {
 	if i >= len(from.Columns) {
 		return i - len(from.Columns) + len(to.Columns)

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// parameters are the names of the parameters of PostgreSQL's functions that have any.
+// functionParamNames holds the space-separated parameter names of the PostgreSQL functions that accept named
+// arguments.
 var parameters = map[string]string{
 	"jsonb_insert":           "jsonb_in path replacement insert_after",
 	"jsonb_path_exists":      "target path vars silent",
@@ -28,9 +29,9 @@ var parameters = map[string]string{
 	"pg_stat_statements_reset": "userid dbid queryid",
 }
 
-// byPosition returns a call whose arguments stand in the order of the parameters. What is
-// left out before the last one can only be numbers of make_interval and pg_stat_statements_reset, and
-// variables of a jsonpath.
+// toPositionalArgs converts a call with named arguments to one with positional arguments. An omitted argument that
+// precedes a supplied one needs a default. Defaults exist only for make_interval, pg_stat_statements_reset and the
+// vars parameter of the jsonpath functions.
 func byPosition(e *ast.Call) (*ast.Call, error) {
 	if e.ArgNames == nil {
 		return e, nil

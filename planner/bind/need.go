@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/privilege"
 )
 
-// Need notes that who executes the plan must have rights on a table, or on the columns of it
-// that the statement names, by their indexes (see catalog.Table.PrivilegeColumn).
+// RequirePrivilege records that the role executing the plan must have the given privileges on a table, or on the
+// listed columns of it. Columns are identified by index (see catalog.Table.PrivilegeColumn).
 func (b *Binder) Need(table object.OID, rights privilege.Set, columns ...int) {
 	needColumns(b.NeedOf(catalog.Need{OID: table, Class: catalog.TableClass, Rights: rights}), columns)
 }
@@ -22,23 +22,25 @@ func needColumns(n *catalog.Need, columns []int) {
 	}
 }
 
-// NeedOwner notes that something has to belong to who executes the plan.
+// RequireOwnership records that the role executing the plan must own the given object.
 func (b *Binder) NeedOwner(id object.OID, c catalog.Class) {
 	b.NeedOf(catalog.Need{OID: id, Class: c, Owner: true})
 }
 
-// NeedMembership is NeedMember where a member does as well who does not inherit.
+// RequireRoleMembership is like RequireRolePrivileges, but also accepts a member that does not inherit the role's
+// privileges.
 func (b *Binder) NeedMembership(role object.RoleID) {
 	b.NeedOf(catalog.Need{OID: object.OID(role), Class: catalog.RoleClass, Owner: true, Any: true})
 }
 
-// NeedMember notes that who executes the plan must have the privileges of a role.
+// RequireRolePrivileges records that the role executing the plan must have the privileges of the given role.
 func (b *Binder) NeedMember(role object.RoleID) {
 	b.NeedOwner(object.OID(role), catalog.RoleClass)
 }
 
-// NeedSchema notes that who executes the plan must have rights on a schema. A session may use its temporary schema in
-// each role that it takes, and make things there where that has TEMPORARY on the database.
+// RequireSchemaPrivilege records that the role executing the plan must have the given privileges on a schema. A
+// session may use its own temporary schema under any role. Creating objects in that schema requires TEMPORARY on
+// the database.
 func (b *Binder) NeedSchema(schema object.OID, rights privilege.Set) {
 	switch own := b.Config.Catalog.Schema(b.Config.Temporary); {
 	case own == nil || own.ID != schema:
@@ -48,13 +50,13 @@ func (b *Binder) NeedSchema(schema object.OID, rights privilege.Set) {
 	}
 }
 
-// NeedCreateSchema notes that who executes the plan must be allowed to make schemas.
+// RequireCreateSchema records that the role executing the plan must be allowed to create schemas.
 func (b *Binder) NeedCreateSchema() {
 	b.NeedOf(catalog.Need{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 }
 
-// Denied returns why who asks may not do what was bound so far, or else an error: who may not drop
-// something is not told what depends on it.
+// PrivilegeErrorOr returns a permission error if the current role lacks a privilege recorded so far, and err
+// otherwise. This keeps a role that may not drop an object from learning what depends on it.
 func (b *Binder) Denied(err error) error {
 	actor := b.Config.Catalog.Actor(b.Config.Role)
 	for i := range b.needs {
@@ -65,13 +67,14 @@ func (b *Binder) Denied(err error) error {
 	return err
 }
 
-// NeedOf returns the need that is noted, if it is for the first time.
+// AddRequirement records a required privilege and returns the stored entry. An equivalent existing entry is reused.
+// Within a view, the requirement applies to the view's owner.
 func (b *Binder) NeedOf(n catalog.Need) *catalog.Need {
 	n.View = b.owner
 	return b.note(n)
 }
 
-// note is NeedOf for a need that says whose it is.
+// recordRequirement is like AddRequirement, but leaves n.View as the caller set it.
 func (b *Binder) note(n catalog.Need) *catalog.Need {
 	for i := range b.needs {
 		if have := &b.needs[i]; have.OID == n.OID && have.Rights == n.Rights && have.Owner == n.Owner && have.View == n.View &&

@@ -39,7 +39,7 @@ func (b *Binder) binary(e *ast.Binary, p *Clause) (expr.Expr, error) {
 	return b.apply(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewOperator(e.Op.Name, x[0], x[1]) })
 }
 
-// rows compares two rows.
+// compareRows binds a comparison of two row constructors.
 func (b *Binder) rows(n ast.Expr, op string, l, r *ast.Row, p *Clause) (expr.Expr, error) {
 	left, err := b.exprs(l.Args, p)
 	if err != nil {
@@ -68,13 +68,13 @@ func (b *Binder) logic(args []ast.Expr, what string, n ast.Expr, p *Clause, join
 
 func (b *Binder) isNull(e *ast.IsNull, p *Clause) (expr.Expr, error) {
 	if r, ok := e.X.(*ast.Row); ok {
-		// A row IS NULL where all its columns are, and IS NOT NULL where none is.
+		// A row IS NULL if all its fields are null, and IS NOT NULL if none is.
 		args, _, err := b.fieldList(r.Args, p)
 		if err != nil {
 			return nil, err
 		}
 		for i := range args {
-			if args[i].Type().Is(datum.Record) { // its own fields do not count
+			if args[i].Type().Is(datum.Record) { // wrap a nested row so that its own fields are not tested
 				if args[i], err = b.newRow([]string{"f1"}, []expr.Expr{args[i]}, e); err != nil {
 					return nil, err
 				}
@@ -104,7 +104,7 @@ func (b *Binder) isBool(e *ast.IsBool, p *Clause) (expr.Expr, error) {
 	return x, At(err, e.X)
 }
 
-// distinct binds IS [NOT] DISTINCT FROM. Rows are distinct where any of their fields are.
+// distinct binds IS [NOT] DISTINCT FROM. Two rows are distinct if any pair of their fields is.
 func (b *Binder) distinct(e *ast.IsDistinct, p *Clause) (expr.Expr, error) {
 	l, lok := e.L.(*ast.Row)
 	r, rok := e.R.(*ast.Row)
@@ -127,7 +127,7 @@ func (b *Binder) distinct(e *ast.IsDistinct, p *Clause) (expr.Expr, error) {
 	return expr.NewOr(fields...)
 }
 
-// rowsBetween is BETWEEN of rows, by the comparisons that it stands for.
+// rowsBetween binds BETWEEN on row constructors by expanding it into row comparisons.
 func (b *Binder) rowsBetween(e *ast.Between, x, low, high *ast.Row, p *Clause) (expr.Expr, error) {
 	within := func(low, high *ast.Row) (expr.Expr, error) {
 		above, err := b.rows(e, ">=", x, low, p)
@@ -164,7 +164,7 @@ func (b *Binder) between(e *ast.Between, p *Clause) (expr.Expr, error) {
 	var x, low expr.Expr
 	_, err := b.apply(e, p, []ast.Expr{e.X, e.Lo}, func(args []expr.Expr) (expr.Expr, error) {
 		x, low = args[0], args[1]
-		return expr.NewOperator(">=", x, low) // decides the types of parameters, as in PostgreSQL before Hi is read
+		return expr.NewOperator(">=", x, low) // as in PostgreSQL, infer parameter types before binding Hi
 	})
 	if err != nil {
 		return nil, err
@@ -303,8 +303,8 @@ func (b *Binder) subscript(e *ast.Subscript, p *Clause) (expr.Expr, error) {
 	return x, blame(err, e, parts)
 }
 
-// indexes binds what is between brackets: an index for each dimension, or two bounds, of which those that were left
-// out are nil. In a slice, [i] means [1:i].
+// indexes binds array subscripts. It returns one index per dimension or, for a slice, two bounds per dimension,
+// with nil for an omitted bound. In a slice, [i] means [1:i].
 func (b *Binder) indexes(list []ast.Index, slice bool, p *Clause) ([]expr.Expr, error) {
 	var parts []ast.Expr
 	for _, i := range list {

@@ -9,9 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// orderBy binds ORDER BY: a plain name is an output column if there is one of
-// that name, a plain integer is the number of one, all else is an expression over
-// the input.
+// orderBy binds ORDER BY. A bare name refers to the output column of that name, if there is one. An integer literal
+// is the position of an output column. Anything else is an expression over the input columns.
 func (b *Binder) orderBy(list []ast.SortItem, sel *selection) error {
 	if len(list) > maxResultColumns {
 		return errTooManyColumns()
@@ -33,7 +32,7 @@ func (b *Binder) orderBy(list []ast.SortItem, sel *selection) error {
 	return nil
 }
 
-// direction makes USING < and USING > what ASC and DESC are.
+// normalizeSortDirection treats USING < as ASC and USING > as DESC, and rejects other operators.
 func direction(o *ast.SortItem) error {
 	switch o.Using.Name {
 	case "", "<":
@@ -45,7 +44,7 @@ func direction(o *ast.SortItem) error {
 	return nil
 }
 
-// Expr is the expression that a key sorts by.
+// expr returns the expression that k sorts by.
 func (k *sortKey) expr(sel *selection) expr.Expr {
 	if k.item >= 0 {
 		return sel.items[k.item].x
@@ -53,7 +52,7 @@ func (k *sortKey) expr(sel *selection) expr.Expr {
 	return k.x
 }
 
-// sortKey finds what an item of ORDER BY or DISTINCT ON means.
+// sortKey resolves an item of ORDER BY or DISTINCT ON.
 func (b *Binder) sortKey(e ast.Expr, clause string, sel *selection) (sortKey, error) {
 	if err := b.Interrupted(); err != nil {
 		return sortKey{}, err
@@ -106,7 +105,7 @@ func (b *Binder) sortItem(i int, e ast.Expr, sel *selection) (sortKey, error) {
 	return sortKey{item: i, at: e}, nil
 }
 
-// byName finds the output column of a name; -1 if there is none.
+// byName returns the index of the output column that ref names, or -1 if there is none.
 func (sel *selection) byName(ref *ast.ColumnRef, clause string) (int, error) {
 	found := -1
 	for i := range sel.items {
@@ -123,7 +122,7 @@ func (sel *selection) byName(ref *ast.ColumnRef, clause string) (int, error) {
 	return found, nil
 }
 
-// byNumber finds the output column of a number.
+// byNumber returns the index of the output column at the 1-based position l.
 func (sel *selection) byNumber(l *ast.Literal, clause string) (int, error) {
 	if l.Kind != ast.Integer {
 		return 0, pgerror.New(pgerror.SyntaxError, "non-integer constant in %s", clause).At(l.Position())
@@ -135,7 +134,7 @@ func (sel *selection) byNumber(l *ast.Literal, clause string) (int, error) {
 	return n - 1, nil
 }
 
-// Find finds the output column that is equal to an expression; -1 if none is.
+// find returns the index of the output column that is equal to x, or -1 if there is none.
 func (sel *selection) find(x expr.Expr) int {
 	for i := range sel.items {
 		if expr.Same(sel.items[i].x, x) {
@@ -145,7 +144,7 @@ func (sel *selection) find(x expr.Expr) int {
 	return -1
 }
 
-// orderable refuses types that have no order.
+// checkOrderable fails if t has no ordering operator.
 func orderable(t datum.Type, n ast.Node) error {
 	if _, err := expr.ResolveOperator("<", t, t); err != nil && t != datum.Unknown {
 		return pgerror.New(pgerror.UndefinedFunction, "could not identify an ordering operator for type %s", t.WithMod(-1)).
@@ -154,7 +153,7 @@ func orderable(t datum.Type, n ast.Node) error {
 	return nil
 }
 
-// comparable refuses types that have no equality.
+// checkComparable fails if t has no equality operator.
 func comparable(t datum.Type, n ast.Node) error {
 	if _, err := expr.ResolveOperator("=", t, t); err != nil && t != datum.Unknown {
 		return pgerror.New(pgerror.UndefinedFunction, "could not identify an equality operator for type %s", t.WithMod(-1)).At(n.Position())
@@ -187,7 +186,7 @@ func (b *Binder) distinctClause(s *ast.Select, sel *selection) error {
 	return nil
 }
 
-// distinctOn binds DISTINCT ON: its expressions must be the first of ORDER BY.
+// distinctOn binds DISTINCT ON. Its expressions must match the leading ORDER BY expressions.
 func (b *Binder) distinctOn(s *ast.Select, sel *selection) error {
 	if len(s.DistinctOn) > maxResultColumns {
 		return errTooManyColumns()
@@ -227,7 +226,7 @@ func (b *Binder) distinctOn(s *ast.Select, sel *selection) error {
 				At(s.DistinctOn[0].Position())
 		}
 	}
-	// What ORDER BY does not name is sorted by, too, so that equal rows meet.
+	// Also sort by the DISTINCT ON expressions that ORDER BY omits, so that duplicates are adjacent.
 	for i, x := range sel.on {
 		if err := b.Interrupted(); err != nil {
 			return err

@@ -7,12 +7,13 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// populates reports whether a call is json_populate_record(row, object), or that of jsonb.
+// isPopulateRecord reports whether call is json_populate_record(row, object) or jsonb_populate_record(row, object).
 func populates(call *ast.Call) bool {
 	return len(call.Args) == 2 && (call.Name == "json_populate_record" || call.Name == "jsonb_populate_record")
 }
 
-// populate binds such a call as a value: the row, with what the object has in place of its fields.
+// populateRecord binds json[b]_populate_record as a scalar expression. The result is the base row with its fields
+// overridden by those of the JSON object.
 func (b *Binder) populate(call *ast.Call, p *Clause) (expr.Expr, error) {
 	base, fields, err := b.populatedRow(call, p)
 	if err != nil {
@@ -59,7 +60,7 @@ func (b *Binder) populate(call *ast.Call, p *Clause) (expr.Expr, error) {
 	return row, At(err, call)
 }
 
-// populatedRow binds the first argument, and finds its fields. NULL::table is a NULL of unknown type.
+// populatedRow binds the base row argument and returns its fields. NULL::table is bound as a NULL of unknown type.
 func (b *Binder) populatedRow(call *ast.Call, p *Clause) (base expr.Expr, fields []recordField, err error) {
 	if populated(call) != nil {
 		fields, err = b.recordFields(&ast.TableFunc{Call: call})
@@ -85,7 +86,8 @@ func errNoRow(call *ast.Call) error {
 	return pgerror.New(pgerror.DatatypeMismatch, "first argument of %s must be a row type", call.Name).At(call.Position())
 }
 
-// over is the field of a record where that has one of the name, and else field i of base.
+// extractOrBase returns an expression for field f of the JSON record. It falls back to field i of base if the
+// record has no such key.
 func (f *recordField) over(b *Binder, base expr.Expr, i int, record expr.Expr) (expr.Expr, error) {
 	c, err := f.of(b, record)
 	if err != nil || base.Type() == datum.Unknown {
@@ -102,7 +104,7 @@ func (f *recordField) over(b *Binder, base expr.Expr, i int, record expr.Expr) (
 	return ifNull(given, old, c.x)
 }
 
-// ifNull is CASE WHEN x IS NULL THEN then ELSE otherwise END.
+// ifNull builds CASE WHEN x IS NULL THEN then ELSE otherwise END.
 func ifNull(x, then, otherwise expr.Expr) (expr.Expr, error) {
 	null, err := expr.NewIsNull(x, false)
 	if err != nil {
@@ -111,8 +113,8 @@ func ifNull(x, then, otherwise expr.Expr) (expr.Expr, error) {
 	return expr.NewCase(nil, []expr.When{{Cond: null, Then: then}}, otherwise)
 }
 
-// copies prepares an argument of a call for standing in so many places: it must have the same value in all, and
-// counts for each.
+// prepareRepeatedArg prepares the argument x to be used in the given number of places. It rejects a volatile
+// argument, whose copies could differ, and counts every copy toward the statement's limits.
 func (b *Binder) copies(x expr.Expr, places int, call *ast.Call) error {
 	if expr.VolatilityOf(x) == expr.Volatile {
 		return pgerror.NotSupported("a volatile argument of %s", call.Name).At(call.Position())
@@ -126,5 +128,5 @@ func (b *Binder) copies(x expr.Expr, places int, call *ast.Call) error {
 	if err := b.step(); err != nil {
 		return err
 	}
-	return b.growByNodes(2 * (b.nodes - before)) // bound, and planned
+	return b.growByNodes(2 * (b.nodes - before)) // once for binding, once for planning
 }

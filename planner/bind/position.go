@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// blame puts a position on the error of a node: that of the literal which could
-// not be read as the type that it is to have, or else the node's.
+// withErrorPosition attaches a position to an error from binding n. A data exception (SQLSTATE class 22) points at
+// the first string literal in args, which is assumed to have failed to parse. Other errors point at n.
 func blame(err error, n ast.Node, args []ast.Expr) error {
 	e := pgerror.As(err)
 	if e == nil {
@@ -30,7 +30,7 @@ func blame(err error, n ast.Node, args []ast.Expr) error {
 	return e.At(n.Position())
 }
 
-// typesOf notes the types of arguments before they are coerced.
+// typesOf returns the types of the given expressions.
 func typesOf(list []expr.Expr) []datum.Type {
 	out := make([]datum.Type, len(list))
 	for i, x := range list {
@@ -39,9 +39,8 @@ func typesOf(list []expr.Expr) []datum.Type {
 	return out
 }
 
-// unmatched puts the position of an argument on the error that it does not go
-// together with those before it: "... types a and b cannot be matched" is about
-// the first argument of type b.
+// withMismatchPosition attaches a position to the error "... types a and b cannot be matched". The position is that
+// of the first argument of type b.
 func unmatched(err error, types []datum.Type, args []ast.Expr) error {
 	e := pgerror.As(err)
 	if e == nil || e.Code != pgerror.DatatypeMismatch || !strings.HasSuffix(e.Message, " cannot be matched") {
@@ -55,8 +54,8 @@ func unmatched(err error, types []datum.Type, args []ast.Expr) error {
 	return err
 }
 
-// start is where an expression begins, which is what PostgreSQL's errors about
-// the whole of it point at.
+// startPosition returns the position of an expression's first token. PostgreSQL's errors about a whole expression
+// point there.
 func start(n ast.Node) int {
 	at := n.Position()
 	var left ast.Node
@@ -97,8 +96,8 @@ func start(n ast.Node) int {
 	return at
 }
 
-// misfit reports whether an error says that a literal does not fit a type's
-// modifier: PostgreSQL finds that when it executes, and tells no position.
+// isTypmodError reports whether e is about a literal that does not fit its type modifier. PostgreSQL detects this
+// at execution time and reports no position.
 func misfit(e *pgerror.Error) bool {
 	return e.Code == pgerror.StringDataRightTruncation || e.Message == "numeric field overflow"
 }

@@ -7,16 +7,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxSentSize bounds the expr.Size of what partitions evaluate: 128 MB of constants, twice the longest statement.
-// One that is compared with each element of a list is sent with each.
+// maxPushdownSize limits the expr.Size of a pushed-down expression. It corresponds to 128 MB of constants, twice
+// the maximum statement length. The limit is needed because a constant that is compared with every element of a
+// list is sent once per element.
 const maxSentSize = 2 << 20
 
-// hide makes a program one that partitions can run: what needs the session becomes hidden
-// parameters.
+// preparePushdown makes p executable by partitions. It folds constants and replaces session-dependent
+// subexpressions with hidden parameters.
 func (b *Binder) hide(p *plan.Program) error {
 	fold := func(e expr.Expr) (expr.Expr, error) {
 		if expr.Size(e) > maxSentSize {
-			return nil, pgerror.New("54001", "statement is too complex").WithHint("It repeats long constants too often.")
+			return nil, pgerror.New("54001", "statement is too complex").WithHint("The statement repeats long constants too often.")
 		}
 		if err := b.growByNodes(expr.Size(e)); err != nil {
 			return nil, err
@@ -36,7 +37,7 @@ func (b *Binder) hide(p *plan.Program) error {
 	})
 }
 
-// encode encodes a program, whose parameters have their final places.
+// encodePushdown serializes p. Its parameters must already have their final numbers.
 func (b *Binder) encode(p *plan.Program) error {
 	if encoded := command.EncodeProgramWithin(b.Context, &p.Program); len(encoded) > 0 {
 		p.Encoded = encoded
@@ -60,7 +61,7 @@ func (b *Binder) hideExpr(e expr.Expr) (expr.Expr, error) {
 	return e, err
 }
 
-// eachExpr replaces every expression of a program. Lists are copied: stages at
+// eachExpr replaces every expression in p with the result of change. It copies the slices first, because stages on
 // the coordinator may share them.
 func (b *Binder) eachExpr(p *command.Program, change func(expr.Expr) (expr.Expr, error)) error {
 	var err error

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// records binds json_to_recordset and its like, whose columns the statement defines or a table has: they are fields of
-// the elements.
+// jsonRecordSeries binds json_to_recordset and related functions. Their output columns are fields of JSON objects,
+// and are defined by a column definition list or by a table's row type.
 func (b *Binder) records(fn *ast.TableFunc, call *ast.Call, p *Clause) ([]*plan.Series, error) {
 	args := 1
 	if populated(call) != nil {
@@ -47,8 +47,8 @@ func (b *Binder) records(fn *ast.TableFunc, call *ast.Call, p *Clause) ([]*plan.
 	return []*plan.Series{{Kind: kind, Args: []expr.Expr{x}, Type: t}}, nil
 }
 
-// populated is the NULL::table of json_populate_recordset(NULL::table, ..) and its like, which says what columns there are;
-// nil: the call is none of these.
+// nullTableCast returns the NULL::table argument of json_populate_recordset(NULL::table, ...) or a related
+// function. That argument defines the output columns. The result is nil for any other call.
 func populated(call *ast.Call) *ast.Cast {
 	if call == nil || len(call.Args) != 2 || call.Schema != "" && call.Schema != "pg_catalog" || !strings.HasPrefix(call.Name, "json") ||
 		!strings.HasSuffix(call.Name, "_populate_record") && !strings.HasSuffix(call.Name, "_populate_recordset") {
@@ -64,7 +64,7 @@ func populated(call *ast.Call) *ast.Cast {
 	return c
 }
 
-// recordField is a column that is a field of a JSON object.
+// jsonRecordField is an output column that is extracted from a field of a JSON object.
 type recordField struct {
 	name   string
 	typ    datum.Type
@@ -72,7 +72,7 @@ type recordField struct {
 	at     ast.Node
 }
 
-// recordFields are the columns of a function that returns records; nil: it returns none.
+// recordFields returns the output columns of a function that returns records, or nil for other functions.
 func (b *Binder) recordFields(fn *ast.TableFunc) ([]recordField, error) {
 	var fields []recordField
 	for i := range fn.ColumnDefs {
@@ -109,9 +109,9 @@ func (b *Binder) recordFields(fn *ast.TableFunc) ([]recordField, error) {
 	return fields, nil
 }
 
-// of makes the column of a record.
+// extract returns a column that extracts f from record and converts it to f's type.
 func (f *recordField) of(b *Binder, record expr.Expr) (c scopeColumn, err error) {
-	if err := b.growBy(2 * columnBytes); err != nil { // and the calls
+	if err := b.growBy(2 * columnBytes); err != nil { // the column and the function calls that compute it
 		return c, err
 	}
 	c.name, c.typ = f.name, f.typ

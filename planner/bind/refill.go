@@ -11,14 +11,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// NewValue is what a column of each row gets when a schema change needs it: the value of an expression over
-// the row as it was, or the next of the column's sequence.
+// ColumnRewrite describes the new value of a column during a table rewrite: either an expression over the old row
+// or the next value of the column's sequence.
 type NewValue struct {
 	Column int
-	Value  expr.Expr // nil: of the sequence
+	Value  expr.Expr // nil to use the column's sequence
 }
 
-// Refill plans the UPDATE of those rows of a table that was altered for which a condition holds; nil: of all.
+// PlanTableRewrite plans the UPDATE that rewrites the rows of an altered table. It covers the rows that satisfy the
+// condition, or all rows if the condition is nil.
 func Refill(ctx context.Context, c Config, t *catalog.Table, set []NewValue, where expr.Expr) (*plan.Plan, error) {
 	b := New(ctx, c)
 	b.Use(t)
@@ -47,8 +48,8 @@ func Refill(ctx context.Context, c Config, t *catalog.Table, set []NewValue, whe
 	return p, b.finish(p)
 }
 
-// Reinsert plans the INSERT of all rows of an old table into the one that takes its place: a row is known by
-// its primary key, and that has changed.
+// PlanReinsert plans an INSERT that copies all rows of old into its replacement t. It is needed after a primary key
+// change, because rows are identified by their primary key.
 func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewValue) (*plan.Plan, error) {
 	b := New(ctx, c)
 	b.Use(t)
@@ -83,7 +84,8 @@ func Reinsert(ctx context.Context, c Config, t, old *catalog.Table, set []NewVal
 	return p, b.finish(p)
 }
 
-// firstValue is what rows that were there before it have in a new column; nil: NULL. Its default may be another one by now.
+// missingValue returns the value of a newly added column in rows that predate it, or nil for NULL. This can differ
+// from the column's current default.
 func (b *Binder) firstValue(c *catalog.Column) (expr.Expr, error) {
 	switch {
 	case c.Hidden && !c.Dropped:

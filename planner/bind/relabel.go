@@ -12,14 +12,15 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// relabelling finds the literals of a text of the catalog whose values have other labels in the new definition of an enum.
+// enumRelabeler finds the literals in stored SQL text that use an enum label which is being renamed.
 type relabelling struct {
 	enum  *catalog.Definition
-	of    *catalog.Table    // whose text it is
-	found map[int][2]string // by position, what is written and what is to be
+	of    *catalog.Table    // the view or table that the text belongs to
+	found map[int][2]string // old and new label, keyed by text position
 }
 
-// watch has a naming tell of its literals, if they are of the text itself, and not of what that reads. r may be nil.
+// watch makes n report its literals to r, but only for the text of r.table itself and not for the views and
+// policies that the text reads. r may be nil.
 func (r *relabelling) watch(n *naming, expanding []*catalog.Table) *naming {
 	if r != nil && len(expanding) == 1 && expanding[0] == r.of {
 		n.literal = r.note
@@ -42,14 +43,15 @@ func newRelabelling(ctx context.Context, c Config, t *catalog.Table, enum *catal
 	return b
 }
 
-// RelabelView returns a view whose literals of an enum have the labels that its new definition gives their values; nil where none
-// changes. 0A000: such a literal is not written in plain quotes.
+// RelabelView returns a copy of t's view definition in which enum literals use the labels of the new enum
+// definition. It returns nil if no literal changes. It fails with SQLSTATE 0A000 if an affected literal is not a
+// plain single-quoted string.
 func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.Definition) (*catalog.View, error) {
 	b := newRelabelling(ctx, c, t, enum)
 	found := b.relabelling.found
 	_, err := b.viewQuery(t)
 	if e := pgerror.As(err); e != nil && (e.Code == pgerror.UndefinedTable || e.Code == pgerror.InvalidSchemaName) {
-		e.WithHint("View %q names it, and is searched for the label. Replace or drop the view.", t.Name)
+		e.WithHint("View %q references it and must be searched for the label. Replace or drop the view.", t.Name)
 	}
 	if err != nil || len(found) == 0 {
 		return nil, err
@@ -57,13 +59,14 @@ func RelabelView(ctx context.Context, c Config, t *catalog.Table, enum *catalog.
 	v := *t.View
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(found))) {
 		if !v.Replace(c.Catalog, expr.QuoteIdent, at, catalog.QuoteLiteral(found[at][0]), catalog.QuoteLiteral(found[at][1])) {
-			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q has in other than plain quotes", t.Name)
+			return nil, pgerror.NotSupported("ALTER TYPE ... RENAME VALUE of a label that view %q does not write as a plain quoted string", t.Name)
 		}
 	}
 	return &v, nil
 }
 
-// HasOldLabel reports whether a condition with subqueries, of a policy of t, has a literal whose label the new definition of an enum changes.
+// HasOldLabel reports whether a row security condition of t, which must be one that has subqueries, contains a
+// literal whose label the new enum definition renames.
 func HasOldLabel(ctx context.Context, c Config, t *catalog.Table, condition *catalog.Condition, enum *catalog.Definition) (bool, error) {
 	b := newRelabelling(ctx, c, t, enum)
 	_, err := b.policyCondition(t, condition)

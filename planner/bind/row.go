@@ -12,16 +12,16 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// Values of rows are of type record, whose modifier numbers the names and types of their fields while a
-// statement is bound: wherever such a value comes from, its fields can be selected.
+// Composite values have type record. During binding, the type modifier is an index into rowTypeRegistry, which
+// holds the field names and types. Fields can therefore be selected from a composite value of any origin.
 
-// rowTypes are the types of rows that a statement has.
+// rowTypeRegistry holds the row types that occur in a statement.
 type rowTypes struct {
 	list  []*datum.RowType
-	known map[string]int // by their names and types
+	known map[string]int // index into list, keyed by field names and types
 }
 
-// of is type record with the number of these fields.
+// register returns the record type whose modifier identifies the given fields.
 func (r *rowTypes) of(names []string, fields []expr.Expr) datum.Type {
 	t := &datum.RowType{Names: names, Types: typesOf(fields)}
 	var key []byte
@@ -40,7 +40,7 @@ func (r *rowTypes) of(names []string, fields []expr.Expr) datum.Type {
 	return datum.Record.WithMod(int32(n))
 }
 
-// fields are those of a type; nil where they are not known.
+// fields returns the fields of record type t, or nil if they are unknown.
 func (r *rowTypes) fields(t datum.Type) *datum.RowType {
 	if !t.Is(datum.Record) || t.Mod < 0 || int(t.Mod) >= len(r.list) {
 		return nil
@@ -48,8 +48,9 @@ func (r *rowTypes) fields(t datum.Type) *datum.RowType {
 	return r.list[t.Mod]
 }
 
-// ofRows is the type of what an aggregate or window function returns. Where that is one of the rows that it is given,
-// or an array of them, their fields stay known.
+// preserveRowType returns the result type of an aggregate or window function. If the function returns one of its
+// composite arguments, or an array of them, the result keeps the argument's type modifier so that its fields stay
+// known.
 func ofRows(result datum.Type, args []expr.Expr) datum.Type {
 	isRows := func(t datum.Type) bool { return t.Is(datum.Record) || t.Is(datum.RecordArray) }
 	if !isRows(result) || len(args) == 0 || !isRows(args[0].Type()) {
@@ -62,7 +63,7 @@ func ofRows(result datum.Type, args []expr.Expr) datum.Type {
 	return result.WithMod(mod)
 }
 
-// newRow makes a row of named fields.
+// newRow builds a composite value with the given field names.
 func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
 	for i := range fields {
 		var err error
@@ -74,7 +75,7 @@ func (b *Binder) newRow(names []string, fields []expr.Expr, n ast.Node) (expr.Ex
 	return x, At(err, n)
 }
 
-// row binds ROW(...), whose fields have PostgreSQL's names.
+// row binds ROW(...). As in PostgreSQL, the fields are named f1, f2 and so on.
 func (b *Binder) row(e *ast.Row, p *Clause) (expr.Expr, error) {
 	fields, _, err := b.fieldList(e.Args, p)
 	if err != nil {
@@ -90,7 +91,8 @@ func (b *Binder) row(e *ast.Row, p *Clause) (expr.Expr, error) {
 	return b.newRow(names, fields, e)
 }
 
-// fieldList binds a list in which t.* and (x).* stand for their fields. at has who wrote each one.
+// fieldList binds an expression list, expanding t.* and (x).* into their fields. at holds the syntax node that each
+// value came from.
 func (b *Binder) fieldList(list []ast.Expr, p *Clause) (values []expr.Expr, at []ast.Expr, err error) {
 	for _, e := range list {
 		items, expanded, err := b.expand(e, p)
@@ -111,14 +113,14 @@ func (b *Binder) fieldList(list []ast.Expr, p *Clause) (values []expr.Expr, at [
 	return values, at, nil
 }
 
-// isStar reports whether expand makes several columns of an expression.
+// isStar reports whether e is *, t.* or (x).*.
 func isStar(e ast.Expr) bool {
 	ref, _ := e.(*ast.ColumnRef)
 	field, _ := e.(*ast.Field)
 	return ref != nil && ref.Star || field != nil && field.Name == ""
 }
 
-// expand binds what stands for several columns in a list: *, t.* and (x).*.
+// expandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
 func (b *Binder) expand(e ast.Expr, p *Clause) (items []item, expanded bool, err error) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:
@@ -188,7 +190,8 @@ func (b *Binder) field(e *ast.Field, p *Clause) (expr.Expr, error) {
 	return x, At(err, e)
 }
 
-// relationNamed is the relation whose row a name means; nil where it is the name of a column, or of nothing.
+// relationNamed returns the relation if ref is a whole-row reference. It returns nil if ref names a column or is
+// undefined.
 func (b *Binder) relationNamed(ref *ast.ColumnRef, p *Clause) *relation {
 	if p.Scope == nil || len(ref.Parts) != 1 {
 		return nil
@@ -208,7 +211,7 @@ func noColumn(err error) bool {
 	return e != nil && e.Code == pgerror.UndefinedColumn
 }
 
-// wholeRow binds the name of a relation where it means its row; nil where there is no such relation.
+// wholeRow binds a relation name as a whole-row reference. It returns nil if there is no such relation.
 func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	r, in, err := b.findRelation(s, ref.Parts, ref)
 	if err != nil {
@@ -243,7 +246,7 @@ func (b *Binder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	return b.lift(x, in, s)
 }
 
-// missingRow is whether an outer join has found no row.
+// isNullExtended returns an expression that is true if an outer join found no matching row in r.
 func (b *Binder) missingRow(r *relation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
 	switch rows := r.rows.(type) {
 	case *logical.Table:
@@ -253,7 +256,7 @@ func (b *Binder) missingRow(r *relation, fields []expr.Expr, n ast.Node) (expr.E
 			system.derived = true // its value is not revealed, so it needs no privilege
 			return expr.NewIsNull(b.reference(system, n), false)
 		}
-	case *logical.Subquery: // gets a column that is never NULL
+	case *logical.Subquery: // add a marker column that is never NULL
 		q := rows.Query
 		if r.found == nil {
 			r.found = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")

@@ -16,26 +16,31 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A condition of a policy with subqueries is kept as text, and bound for each statement: its tables are
-// subject to the privileges and policies of who executes. Its queries are run once, before the
-// statement, so that partitions can judge the rows.
+// A row security condition that contains subqueries is stored as text and bound again for each statement, because
+// the tables that it reads are subject to the privileges and row security policies of the executing role. Its
+// subqueries run once, before the statement, so that partitions can evaluate the condition.
 
-// maxExpanding bounds how deep policies can depend on those of the tables that they read.
+// maxExpansionDepth limits how deeply views and row security policies can be nested through the relations that they
+// read.
 const maxExpanding = 100
 
-// naming is what the names in a condition of a policy mean. With noting they are looked up, and noted.
+// storedNames pins the meaning of the names in a view query or row security condition. When the object is defined,
+// recording is true, and names are looked up in the catalog and recorded. When the stored text is bound later,
+// names resolve to the recorded tables.
 type naming struct {
 	noting bool
-	// belowNoting says that the text belongs to a view or policy that a definition with noting reads. The definition does
-	// not depend on the columns that this text reads, so they must not count as its own needs.
+	// withinRecording is true if the text belongs to a view or policy that is read by a definition being recorded.
+	// That definition does not depend on the columns that this text reads, so they must not count as its own
+	// requirements.
 	belowNoting bool
 	tables      []catalog.NamedTable // see catalog.Condition.Names
-	edits       []edit               // of the text of a view's query
-	// literal is told what each quoted literal is read as; nil as a rule.
+	edits       []edit               // changes to apply to the text before it is stored
+	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	literal func(*ast.Literal, datum.Datum, datum.Type)
 }
 
-// noting begins a condition on the rows of a table.
+// newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security
+// condition on table t.
 func noting(t *catalog.Table) *naming {
 	return &naming{noting: true, tables: []catalog.NamedTable{named(t.Name, t)}}
 }
@@ -67,9 +72,9 @@ func (n *naming) lookup(b *Binder, name ast.TableName) (Target, error) {
 	return found, nil
 }
 
-// systemRelation finds the relation that an unqualified name in a stored query means, if it is not one of the query's
-// tables. Sequences are qualified there, so it must be a system relation. Other objects in the search path are ignored,
-// because the role that runs the query could have created them to change its meaning.
+// systemRelation resolves an unqualified name in a stored query that is not one of the query's recorded tables.
+// Sequences are always qualified in stored queries, so the name must be a system relation. Other objects in the
+// search path are ignored, because the role that runs the query could have created them to change its meaning.
 func (b *Binder) systemRelation(name ast.TableName) (Target, error) {
 	for _, schema := range slices.Concat([]object.OID{catalog.CatalogSchema}, b.Path(), []object.OID{catalog.InformationSchema, catalog.ServerSchema}) {
 		if t := b.Find(catalog.Name{Schema: schema, Name: name.Name}); t.Virtual != nil && t.Sequence == nil {
@@ -79,8 +84,8 @@ func (b *Binder) systemRelation(name ast.TableName) (Target, error) {
 	return Target{}, noRelation(name)
 }
 
-// restore gives a relation the names that it and its columns had. Columns that were added since are
-// not there.
+// restoreNames gives r and its columns the names that they had when the text was stored. It removes columns that
+// were added since.
 func (n *naming) restore(r *relation, t *catalog.Table, name ast.TableName) {
 	if n.noting {
 		return
@@ -100,11 +105,11 @@ func (n *naming) restore(r *relation, t *catalog.Table, name ast.TableName) {
 	}
 }
 
-// policyExpr binds a condition of a policy over the rows of a table. Nothing around it has a meaning in
-// it.
+// policyExpr binds a row security condition over the rows of t. Names from the enclosing statement are not visible
+// in it.
 func (b *Binder) policyExpr(e ast.Expr, t *catalog.Table, n *naming, literals *expr.Literals) (expr.Expr, error) {
 	defer b.apart(n, literals)()
-	if n.noting { // who makes a policy need not be allowed to read what it reads
+	if n.noting { // the policy's creator needs no privileges on the tables that it reads
 		needs := b.needs
 		b.needs = nil
 		defer func() { b.needs = needs }()
@@ -131,7 +136,7 @@ func (b *Binder) policyExpr(e ast.Expr, t *catalog.Table, n *naming, literals *e
 	return x, nil
 }
 
-// asksPerRow reports whether a condition has a query that must be run for each row.
+// hasCorrelatedSubquery reports whether x contains a subquery that must run for each row.
 func asksPerRow(x expr.Expr) (perRow bool) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		q, ok := x.(*expr.Subquery)
@@ -143,10 +148,11 @@ func asksPerRow(x expr.Expr) (perRow bool) {
 
 func errPerRow() *pgerror.Error {
 	return pgerror.NotSupported("a subquery in a policy that depends on the row in this way").
-		WithHint("column IN (SELECT ...) and EXISTS (SELECT ... WHERE other = column AND ...) can be used.")
+		WithHint("Use column IN (SELECT ...) or EXISTS (SELECT ... WHERE other = column AND ...).")
 }
 
-// noteColumns notes which columns the queries of the condition read, by what is needed for them.
+// noteColumns records which columns the stored text reads. It derives them from the SELECT privileges that binding
+// required.
 func (n *naming) noteColumns(needs []catalog.Need) {
 	for i := range n.tables {
 		for _, need := range needs {
@@ -157,14 +163,15 @@ func (n *naming) noteColumns(needs []catalog.Need) {
 	}
 }
 
-// boundCondition identifies a policy's condition as it was bound for one role. Its subqueries are subject to that role's
-// privileges and policies, so it cannot be reused for another role.
+// policyConditionKey identifies a row security condition as bound for one role. The condition's subqueries are
+// subject to that role's privileges and policies, so the result cannot be reused for another role.
 type boundCondition struct {
 	condition *catalog.Condition
-	owner     object.OID // as in Binder
+	owner     object.OID // see Binder.ownerView
 }
 
-// policyCondition is a condition of a policy as an expression over the table's rows; nil is none.
+// policyCondition returns a stored row security condition as an expression over t's rows. It returns nil if c is
+// nil.
 func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.Expr, error) {
 	key := boundCondition{c, b.owner}
 	switch {
@@ -180,14 +187,14 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 	case slices.Contains(b.expanding, t):
 		return nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.Name)
 	case len(b.expanding) == maxExpanding:
-		return nil, pgerror.New("54001", "policies read tables whose policies read tables, more than %d deep", maxExpanding)
+		return nil, pgerror.New("54001", "row security policies are nested more than %d levels deep", maxExpanding)
 	}
 	b.expanding = append(b.expanding, t)
 	defer func() { b.expanding = b.expanding[:len(b.expanding)-1] }()
 	for _, n := range c.Names {
 		used := b.Config.Catalog.TableByOID(n.Table)
 		if used == nil || slices.ContainsFunc(n.Used, func(i int) bool { return used.Columns[i].Dropped }) {
-			return nil, pgerror.New(pgerror.UndefinedTable, "what a policy for relation \"%s\" reads does not exist any more", t.Name)
+			return nil, pgerror.New(pgerror.UndefinedTable, "a table or column used by a policy for relation \"%s\" no longer exists", t.Name)
 		}
 	}
 	stmt, err := b.parse("SELECT (" + c.Source().Query(b.Config.Catalog, expr.QuoteIdent) + "\n)")
@@ -199,7 +206,7 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 		return nil, Unplaced(err)
 	}
 	if is, ok := x.(*expr.BoolTest); ok && is.Truth == expr.IsTrue && !is.Not {
-		x = is.Arg // only what is true lets a row through
+		x = is.Arg // IS TRUE is redundant, because only true admits a row
 	}
 	if b.conditions == nil {
 		b.conditions = map[boundCondition]expr.Expr{}
@@ -208,7 +215,8 @@ func (b *Binder) policyCondition(t *catalog.Table, c *catalog.Condition) (expr.E
 	return x, nil
 }
 
-// anyOnce binds left op ANY|ALL of a query that knows nothing of the row: it is an array.
+// anyAsArray binds left op ANY|ALL (uncorrelated subquery) as a comparison with the array of the subquery's
+// results.
 func (b *Binder) anyOnce(kind plan.SubqueryKind, op string, left expr.Expr, q *query, n ast.Node) (expr.Expr, error) {
 	array, err := b.arrayOnce(q.meaning, q.columns[0].Type)
 	if err != nil {
@@ -226,7 +234,7 @@ func (b *Binder) arrayOnce(q *logical.Select, element datum.Type) (expr.Expr, er
 	return b.queryValue(logical.Expression{Kind: plan.ArraySubquery, Query: q}, t, &outerValues{}, nil)
 }
 
-// existsOnce binds EXISTS (SELECT ... WHERE x = column AND ...) as column = ANY (ARRAY(SELECT x ...)).
+// decorrelateExists binds EXISTS (SELECT ... WHERE x = column AND ...) as column = ANY (ARRAY(SELECT x ...)).
 func (b *Binder) existsOnce(q *query, known *outerValues, n ast.Node) (expr.Expr, error) {
 	m := q.meaning
 	if known.uses != 1 || m.Grouped || m.Limit != nil || m.Where == nil {
@@ -274,7 +282,7 @@ func (b *Binder) existsOnce(q *query, known *outerValues, n ast.Node) (expr.Expr
 	return nil, errPerRow().At(n.Position())
 }
 
-// isOuter reports whether an expression is a parameter, if need be in another type.
+// isParamOrCast reports whether x is the parameter p or a cast of p.
 func isOuter(x expr.Expr, p *expr.Param) bool {
 	if c, ok := x.(*expr.Cast); ok {
 		x = c.Arg
@@ -282,9 +290,10 @@ func isOuter(x expr.Expr, p *expr.Param) bool {
 	return x == expr.Expr(p)
 }
 
-// RowCondition binds a condition of a policy over the rows of the table.
+// RowSecurityCondition binds the condition of a new row security policy on t and returns the form to store in the
+// catalog.
 func (b *Binder) RowCondition(t *catalog.Table, c *ast.Condition) (*catalog.Condition, error) {
-	defer b.optimizer.Forget(b.optimizer.Expressions()) // the queries are run by those for whom the policy is
+	defer b.optimizer.Forget(b.optimizer.Expressions()) // the subqueries run when the policy is applied, not now
 	n := noting(t)
 	x, err := b.policyExpr(c.Expr, t, n, b.literals)
 	if err != nil {

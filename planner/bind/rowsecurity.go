@@ -11,12 +11,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Row level security enters a statement where a table does: visible gives the condition on the rows
-// that it finds there, which is evaluated before all that the client has written, and written
-// gives the checks of those that it writes. Which policies count follows PostgreSQL
-// (rewrite/rowsecurity.c).
+// Row-level security is applied wherever a statement references a table. visibilityCondition returns the filter on
+// existing rows, which is evaluated before any condition that the client wrote. writeChecks returns the checks on
+// the rows that the statement writes. The choice of policies follows PostgreSQL (rewrite/rowsecurity.c).
 
-// secured returns who executes, if row level security keeps rows of the table from him; nil if not.
+// rowSecurityActor returns the effective role if row-level security on t applies to it, and nil otherwise.
 func (b *Binder) secured(t *catalog.Table) (*catalog.Actor, error) {
 	if !t.Security.Enabled || b.naming != nil && b.naming.noting {
 		return nil, nil
@@ -44,9 +43,9 @@ func (b *Binder) secured(t *catalog.Table) (*catalog.Actor, error) {
 	return actor, nil
 }
 
-// modifySecurity returns what the policies make of an UPDATE or DELETE: the condition on the rows that
-// it finds, and the checks of its program. reads says that it reads columns, and so finds only rows
-// that a SELECT would.
+// modifySecurity applies row security policies to an UPDATE or DELETE. It returns the filter on existing rows and
+// stores the checks on new rows in m. If reads is true, the statement reads columns, so the SELECT policies apply
+// as well.
 func (b *Binder) modifySecurity(m *plan.Modify, reads bool) (expr.Expr, error) {
 	commands := []catalog.RowCommand{catalog.DeleteRows}
 	if m.Kind == command.Update {
@@ -66,8 +65,8 @@ func (b *Binder) modifySecurity(m *plan.Modify, reads bool) (expr.Expr, error) {
 	return b.visible(m.Table, commands...)
 }
 
-// insertSecurity sets the checks of the rows of an INSERT, and of those that it changes in place of
-// them. reads says that it reads columns: what it writes must be visible to it then.
+// insertSecurity sets the row security checks for the rows that an INSERT adds, and for those that ON CONFLICT DO
+// UPDATE changes. If reads is true, the statement reads columns, so new rows must also pass the SELECT policies.
 func (b *Binder) insertSecurity(n *plan.Insert, reads bool) (err error) {
 	which := []checking{{command: catalog.InsertRows}}
 	if reads {
@@ -82,8 +81,8 @@ func (b *Binder) insertSecurity(n *plan.Insert, reads bool) (err error) {
 	return err
 }
 
-// visible is the condition that the policies for some commands put on the rows of a table; nil where
-// there is none.
+// visibilityCondition returns the filter that the row security policies for the given commands impose on t's rows.
+// It returns nil if row-level security does not apply.
 func (b *Binder) visible(t *catalog.Table, commands ...catalog.RowCommand) (expr.Expr, error) {
 	actor, err := b.secured(t)
 	if actor == nil || err != nil {
@@ -114,7 +113,7 @@ func (b *Binder) visible(t *catalog.Table, commands ...catalog.RowCommand) (expr
 	return expr.NewAnd(unique(all)...)
 }
 
-// unique drops conditions that are there twice: one policy may count for two commands.
+// dedupeConditions removes duplicates, which arise if one policy applies to two commands.
 func unique(list []expr.Expr) []expr.Expr {
 	kept := list[:0]
 	for _, x := range list {
@@ -125,14 +124,15 @@ func unique(list []expr.Expr) []expr.Expr {
 	return kept
 }
 
-// checking is which policies a row that is written must satisfy.
+// rowCheckSpec selects the row security policies that a written row must satisfy.
 type checking struct {
 	command catalog.RowCommand
-	// using takes the conditions on rows that are there, and existing says that the row is one.
+	// using selects the USING conditions instead of WITH CHECK. existing applies the check to the existing row
+	// instead of the new one.
 	using, existing bool
 }
 
-// written are the checks of rows that a statement writes to a table.
+// writeChecks returns the row security checks for the rows that a statement writes to t.
 func (b *Binder) written(t *catalog.Table, which ...checking) ([]command.RowCheck, error) {
 	actor, err := b.secured(t)
 	if actor == nil || err != nil {
@@ -176,7 +176,7 @@ func checkOf(p *catalog.RowPolicy) *catalog.Condition {
 	return p.Using
 }
 
-// anyOf is the disjunction of the conditions that policies have; nil where none has one.
+// combinePermissive returns the OR of the policies' conditions, or nil if no policy has one.
 func (b *Binder) anyOf(t *catalog.Table, policies []*catalog.RowPolicy, condition func(*catalog.RowPolicy) *catalog.Condition) (expr.Expr, error) {
 	var all []expr.Expr
 	for _, p := range policies {

@@ -14,50 +14,53 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// scope is what column names can refer to in one query.
+// Scope holds the relations whose columns are visible in one query.
 type Scope struct {
 	relations []*relation
-	level     *level // the queries around it; nil: none
-	// skipped says that queries within it do not see its relations for now (see bindAgain).
+	level     *level // link to the enclosing queries, or nil at the top level
+	// skipped temporarily hides this scope's relations from nested queries (see rebindCTE).
 	skipped bool
-	// queries are the subqueries over its rows, by their trees; nil where nobody compares them (see sameQuery).
+	// subqueries holds the subqueries correlated with this scope, keyed by their encoded syntax trees. It is nil
+	// unless the query needs to detect identical subqueries (see dedupeSubquery).
 	queries map[string]*expr.Subquery
 }
 
-// relation is a table that a statement names, under the name that it gives it.
+// scopeRelation is a table, view, subquery, function or join, under the name that the statement uses for it.
 type relation struct {
-	name     string // alias, or the table's name; "": it cannot be named
-	schema   string // "" where the relation has an alias
-	hiddenBy string // the table's name where an alias hides it
+	name     string // the alias or table name; empty if it cannot be referenced
+	schema   string // empty if the relation has an alias
+	hiddenBy string // the table's own name, if an alias hides it
 	columns  []scopeColumn
-	read     bool             // the statement reads columns of it
-	scalar   bool             // a function's values: its name means them, too
-	rows     logical.Relation // nil: those of a join
-	found    *expr.Column     // of a query in FROM: see missingRow
+	read     bool             // the statement reads at least one of its columns
+	scalar   bool             // a single-column function result; the relation name denotes that column
+	rows     logical.Relation // the row source; nil for a join
+	found    *expr.Column     // for a subquery in FROM; see isNullExtended
 }
 
-// scopeColumn is a column as a scope knows it.
+// scopeColumn is a column of a scopeRelation.
 type scopeColumn struct {
 	name   string
-	label  string // for people, where it is not the name
-	of     string // the relation's name, for people, where it is not the only one
+	label  string // display name, if it differs from name
+	of     string // relation name to display, if the query has several relations
 	typ    datum.Type
 	index  logical.ColumnID
-	x      expr.Expr // what it is where it is no column of a relation; nil: the column index
-	hidden bool      // from *
-	merged bool      // by JOIN ... USING: found behind the relation's name alone
+	x      expr.Expr // the expression of a computed column; nil to use index
+	hidden bool      // omitted from the expansion of *
+	merged bool      // merged by JOIN ... USING; needs a table qualifier
 	table  object.OID
-	attr   uint16    // from 1; 0: a system column
-	in     *relation // of a table
-	// needs are what it takes to read the column, where it is one of a view that is written.
+	attr   uint16    // 1-based attribute number; 0 for a system column
+	in     *relation // the owning relation, for a table or view column
+	// requirements lists the privileges needed to read the column, if it belongs to a view that the statement
+	// writes through.
 	needs []catalog.Need
-	// computed is what a column is computed from that no row has: PostgreSQL's system columns, whose index is -1.
+	// computedFrom is set for PostgreSQL's system columns (ctid, xmin and so on), which are not stored but computed
+	// from this row. Their index is -1.
 	computed *tableRow
-	// derived says that the column is one of a query: who reads it needs no rights on table.
+	// derived is true for an output column of a subquery. Reading it requires no privileges on table.
 	derived bool
 }
 
-// tableRelation makes the relation of a table whose row begins at base.
+// tableRelation returns the scope entry for a table or view whose columns are numbered from base.
 func (b *Binder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*relation, error) {
 	r := &relation{name: t.Name, schema: b.SchemaName(t.Schema)}
 	if ref.Alias != "" {
@@ -103,7 +106,7 @@ func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	return columns
 }
 
-// rename gives columns the names of an alias's list: t AS a (x, y). what is "table" or "join".
+// rename applies the column aliases of t AS a (x, y). what is "table" or "join" and selects the error message.
 func (r *relation) rename(names []ast.Ident, what string) error {
 	i := 0
 	for c := range r.columns {
@@ -123,7 +126,7 @@ func (r *relation) rename(names []ast.Ident, what string) error {
 	return nil
 }
 
-// column resolves a name to a column of the scope itself.
+// column resolves a column reference in s only, without searching enclosing scopes.
 func (b *Binder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *relation, error) {
 	name := ref.Parts[len(ref.Parts)-1]
 	if len(ref.Parts) == 1 {
@@ -171,7 +174,7 @@ func (b *Binder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found sc
 	return found, nil, pgerror.New(pgerror.UndefinedColumn, "column %q does not exist", name).At(ref.Position())
 }
 
-// qualifier finds the relation of the scope that [catalog.][schema.]table names.
+// qualifier returns the relation in s that [catalog.][schema.]table names.
 func (b *Binder) qualifier(s *Scope, parts []string, at ast.Node) (*relation, error) {
 	schema, name := "", parts[len(parts)-1]
 	switch {
@@ -193,7 +196,7 @@ func (b *Binder) qualifier(s *Scope, parts []string, at ast.Node) (*relation, er
 	return nil, missingRelation(s, name, at)
 }
 
-// missingRelation is the error that a name is not that of a relation in reach.
+// missingRelation returns the error for a table qualifier that does not name a visible relation.
 func missingRelation(s *Scope, name string, at ast.Node) error {
 	reachable := s.relations
 	for ; s != nil; s = s.outer() {
@@ -222,7 +225,7 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 	return pgerror.New(pgerror.UndefinedTable, "missing FROM-clause entry for table %q", name).At(at.Position())
 }
 
-// CheckDatabase checks the first part of a three-part name.
+// CheckDatabase fails if name, the first part of the three-part name whole, is not the current database.
 func (b *Binder) CheckDatabase(name, whole string, at ast.Node) error {
 	if b.Config.Database == "" || name == b.Config.Database {
 		return nil
@@ -230,7 +233,8 @@ func (b *Binder) CheckDatabase(name, whole string, at ast.Node) error {
 	return pgerror.New(pgerror.FeatureNotSupported, "cross-database references are not implemented: %s", whole).At(at.Position())
 }
 
-// reference makes the expression for a column and remembers where it stood.
+// reference returns the expression that reads c. It records the required privileges and the position of the
+// reference.
 func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	name := c.name
 	if c.label != "" {
@@ -263,11 +267,12 @@ func (b *Binder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	return e
 }
 
-// RowScope is what a condition on the rows of a table can refer to: its own columns.
+// RowScope returns a scope that contains only t's own columns, for binding an expression that is stored with the
+// table.
 func RowScope(t *catalog.Table) *Scope {
 	r := &relation{name: t.Name, columns: ownColumns(t, 0)}
 	for i := range r.columns {
-		r.columns[i].table = 0 // who makes the condition need not be allowed to read
+		r.columns[i].table = 0 // defining the expression requires no SELECT privilege
 	}
 	return &Scope{relations: []*relation{r}}
 }

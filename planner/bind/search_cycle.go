@@ -8,18 +8,20 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// Names in the queries that SEARCH and CYCLE make; nobody else's have blanks at their ends.
+// Internal aliases in the queries that SEARCH and CYCLE are rewritten to. The surrounding spaces keep them distinct
+// from user names.
 const (
 	baseRows = " base "
 	stepRows = " step "
 )
 
-// marks are the columns that SEARCH and CYCLE add to a recursive query, which say how a row was reached.
+// searchCycleRewriter rewrites a recursive WITH query to compute the columns that its SEARCH and CYCLE clauses add.
+// Those columns record how each row was reached.
 type marks struct {
 	*ast.CTE
 }
 
-// names are those of the columns.
+// names returns the names of the added columns.
 func (m marks) names() (list []ast.Ident) {
 	if m.Search != nil {
 		list = append(list, m.Search.Set)
@@ -30,7 +32,8 @@ func (m marks) names() (list []ast.Ident) {
 	return list
 }
 
-// check refuses columns that there are not, and names that are taken. columns are those of the query without the marks.
+// check rejects references to unknown columns, and added columns whose names are already in use. columns lists the
+// query's own columns.
 func (m marks) check(columns []string) error {
 	check := func(clause string, of []ast.Ident) error {
 		for i, c := range of {
@@ -56,13 +59,14 @@ func (m marks) check(columns []string) error {
 	names := m.names()
 	for i, n := range names {
 		if slices.Contains(columns, n.Name) || slices.ContainsFunc(names[:i], func(other ast.Ident) bool { return other.Name == n.Name }) {
-			return pgerror.New(pgerror.SyntaxError, "column name \"%s\" of SEARCH or CYCLE is used already in the WITH query", n.Name).At(n.Position())
+			return pgerror.New(pgerror.SyntaxError, "SEARCH or CYCLE column name \"%s\" is already used in the WITH query", n.Name).At(n.Position())
 		}
 	}
 	return nil
 }
 
-// missing is the error of a first side that could not be bound: it may be that the clauses name a column that it has not.
+// translateError adjusts an error from binding the rewritten non-recursive term. If the cause is a SEARCH or CYCLE
+// column that the query lacks, it returns a message that reports this.
 func (m marks) missing(err error) error {
 	if pe := pgerror.As(err); pe != nil && pe.Code == pgerror.UndefinedColumn && strings.Contains(pe.Message, baseRows+".") {
 		return pgerror.New(pgerror.SyntaxError, "a column of SEARCH or CYCLE is not in the WITH query column list").At(m.Position())
@@ -70,7 +74,7 @@ func (m marks) missing(err error) error {
 	return err
 }
 
-// row is a row of columns of the query, with others in front.
+// row builds a ROW expression from before, followed by the given columns of the relation named rows.
 func (m marks) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Expr {
 	r := &ast.Row{Pos: m.Pos, Explicit: true, Args: before}
 	for _, c := range columns {
@@ -79,7 +83,7 @@ func (m marks) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Exp
 	return r
 }
 
-// value is what CYCLE marks a row with.
+// cycleMark returns the value of the cycle mark column for a row that does or does not close a cycle.
 func (m marks) value(repeated bool) ast.Expr {
 	switch {
 	case m.Cycle.To == nil && repeated:
@@ -92,13 +96,13 @@ func (m marks) value(repeated bool) ast.Expr {
 	return m.Cycle.Default
 }
 
-// over is the query of all columns of another one.
+// selectAllFrom builds SELECT name.* FROM (q) AS name (columns).
 func (m marks) over(q *ast.Select, name string, columns []ast.Ident) *ast.Select {
 	return &ast.Select{Pos: q.Pos, Items: []ast.SelectItem{{Expr: &ast.ColumnRef{Parts: []string{name}, Star: true}}},
 		From: []ast.TableExpr{&ast.DerivedTable{Pos: q.Pos, Query: q, Alias: name, Columns: columns}}}
 }
 
-// base is the first side of the query with its marks.
+// base returns the non-recursive term q with the added columns.
 func (m marks) base(q *ast.Select) *ast.Select {
 	out := m.over(q, baseRows, m.Columns)
 	add := func(x ast.Expr, name ast.Ident) {
@@ -124,8 +128,8 @@ func (m marks) long(x ast.Expr) ast.Expr {
 	return &ast.Cast{Pos: m.Pos, X: x, Type: ast.TypeName{Pos: m.Pos, Name: "int8"}}
 }
 
-// step is the second side with its marks, which come from those of the row that it was reached from. columns are those of
-// the query without the marks.
+// step returns the recursive term q with the added columns, which are computed from those of the parent row.
+// columns lists the query's own columns.
 func (m marks) step(q *ast.Select, columns []string) (*ast.Select, error) {
 	from := ""
 	for _, e := range q.From {
@@ -174,7 +178,8 @@ func (m marks) step(q *ast.Select, columns []string) (*ast.Select, error) {
 	return out, nil
 }
 
-// reference is the name by which an item of FROM refers to the query; "": it does not.
+// selfReferenceName returns the name or alias under which the FROM item e references the recursive query, or "" if
+// it does not.
 func (m marks) reference(e ast.TableExpr) string {
 	switch e := e.(type) {
 	case *ast.Table:

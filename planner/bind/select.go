@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// selectStatement binds a SELECT or VALUES that is a statement of its own.
+// selectStatement binds a top-level SELECT or VALUES statement.
 func (b *Binder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	sel, err := b.selection(s, nil)
 	if err == nil {
@@ -31,53 +31,53 @@ func (b *Binder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Reads: !b.changes, Cacheable: true, Root: root}, nil
 }
 
-// query is a bound query.
+// boundQuery is a fully bound query and the description of its result columns.
 type query struct {
 	meaning *logical.Select
 	columns []session.Column
-	at      []ast.Node // where each column stands
+	at      []ast.Node // the syntax node of each column, for error positions
 }
 
-// item is an output column of a query.
+// outputColumn is a bound item of a select list or RETURNING list.
 type item struct {
 	x     expr.Expr
 	name  string
-	table object.OID // of a plain column
+	table object.OID // the source table, if the item is a plain column reference
 	attr  uint16
 	at    ast.Node
 }
 
-// selection is a query while it is bound.
+// selectBuilder accumulates the clauses of a query during binding.
 type selection struct {
 	from       *source
-	combined   bool // a set operation: ORDER BY names output columns alone
+	combined   bool // if true, ORDER BY can only name output columns
 	items      []item
-	where      expr.Expr // nil: none
+	where      expr.Expr // nil if there is no WHERE clause
 	groups     []expr.Expr
 	groupAt    expr.Index
-	sets       [][]int // grouping sets; nil: one of all groups
-	grouped    bool    // GROUP BY was written, or HAVING, or there are aggregates
+	sets       [][]int // grouping sets as indexes into groups; nil for a plain GROUP BY
+	grouped    bool    // the query has GROUP BY, HAVING or aggregates
 	having     expr.Expr
 	order      []sortKey
 	distinct   bool
-	on         []expr.Expr // DISTINCT ON
-	limit      *plan.Limit // without its input; nil: none
+	on         []expr.Expr
+	limit      *plan.Limit // its input is not set yet; nil without LIMIT and OFFSET
 	aggregates aggregation
 	windows    windowing
-	series     *selectSeries // the set-returning functions in the select list; nil: none
+	series     *selectSeries // the set-returning functions in the select list, or nil
 }
 
-// sortKey is a key of ORDER BY: an output column, or an expression beside them.
+// sortKey is an ORDER BY key: either an output column or a separate expression.
 type sortKey struct {
-	item       int // index into items; -1: x
+	item       int // index of the output column, or -1 to sort by x
 	x          expr.Expr
 	descending bool
 	nullsFirst bool
 	at         ast.Node
 }
 
-// query binds a query that stands at a level of others; nil: at none. targets are the types
-// that its columns are stored as: untyped literals and parameters become them instead of text.
+// query binds a query at nesting level l, which is nil at the top level. targets holds the types of the columns
+// that the result will be stored in. Untyped literals and parameters take those types instead of text.
 func (b *Binder) query(s *ast.Select, targets []datum.Type, l *level) (query, error) {
 	sel, err := b.selection(s, l)
 	if err != nil {
@@ -89,7 +89,7 @@ func (b *Binder) query(s *ast.Select, targets []datum.Type, l *level) (query, er
 	return sel.query(), nil
 }
 
-// selection binds a query but for the types of output columns that nothing has decided.
+// buildSelect binds a query, but leaves output columns of unknown type for resolveItems.
 func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	if err := b.step(); err != nil {
 		return nil, err
@@ -136,7 +136,7 @@ func (b *Binder) selection(s *ast.Select, l *level) (*selection, error) {
 	return sel, b.locking(s.Locking, sel.from)
 }
 
-// query is the selection when it is bound.
+// query returns the finished query. All clauses must be bound.
 func (sel *selection) query() query {
 	q := query{meaning: sel.meaning(), columns: resultColumns(sel.items)}
 	for i := range sel.items {
@@ -145,7 +145,7 @@ func (sel *selection) query() query {
 	return q
 }
 
-// meaning is the query without what only names it.
+// toLogical converts sel to a logical.Select, without the state that was only needed for name resolution.
 func (sel *selection) meaning() *logical.Select {
 	q := &logical.Select{
 		From: sel.from.rows, Where: sel.where,
@@ -192,7 +192,7 @@ func (b *Binder) selectParts(s *ast.Select, sel *selection, l *level) error {
 	return b.windowClause(sel, sel.place("SELECT"))
 }
 
-// Clause is one that aggregates and window functions may stand in.
+// clauseContext returns the context for a clause that allows aggregates and window functions.
 func (sel *selection) place(clause string) *Clause {
 	return &Clause{Name: clause, Scope: sel.from.scope, aggregates: &sel.aggregates, windows: &sel.windows}
 }
@@ -225,7 +225,7 @@ func (b *Binder) items(list []ast.SelectItem, sel *selection) error {
 	return nil
 }
 
-// maxResultColumns bounds the columns of a result, and what it is grouped and sorted by.
+// maxResultColumns limits the number of output columns, grouping keys and sort keys.
 const maxResultColumns = 1664
 
 func errTooManyColumns() error {
@@ -283,7 +283,8 @@ func (b *Binder) star(ref *ast.ColumnRef, s *Scope) ([]item, error) {
 	return out, nil
 }
 
-// resolveItems decides the types of output columns that nothing has decided.
+// resolveItems assigns a type to each output column whose type is still unknown: the corresponding type in targets,
+// or else text.
 func resolveItems(sel *selection, targets []datum.Type) error {
 	for i := range sel.items {
 		var err error
@@ -307,7 +308,7 @@ func resultColumns(items []item) []session.Column {
 	return columns
 }
 
-// limit binds LIMIT and OFFSET; nil where there are none.
+// limit binds LIMIT and OFFSET. It returns nil if the query has neither.
 func (b *Binder) limit(s *ast.Select, sc *Scope) (*plan.Limit, error) {
 	if s.Limit == nil && s.Offset == nil {
 		return nil, nil
@@ -357,7 +358,8 @@ func (b *Binder) valuesSource(s *ast.Select, sel *selection, l *level) error {
 	return nil
 }
 
-// valuesRows binds rows of equal length and brings each column to one type.
+// valuesRows binds the rows of a VALUES list, which must have equal lengths, and coerces each column to a common
+// type.
 func (b *Binder) valuesRows(list [][]ast.Expr, l *level) ([][]expr.Expr, []datum.Type, error) {
 	rows := make([][]expr.Expr, len(list))
 	p := &Clause{Name: "VALUES", Scope: &Scope{level: l}}

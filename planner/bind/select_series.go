@@ -10,31 +10,32 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxSeries bounds the set-returning functions of a select list.
+// maxSeries limits the set-returning functions in a select list.
 const maxSeries = 64
 
-// seriesBase is added to the columns of set-returning functions while a query is bound, so that they are above
-// all others.
+// seriesBase is added to the column numbers of set-returning functions during binding, which puts them above all
+// other placeholder columns.
 const seriesBase = groupingBase << 1
 
-// selectSeries are the set-returning functions of a select list. Their rows go side by side, like those
-// of ROWS FROM, and stand beside the rows of FROM as a LATERAL item would, or beside those of the groups.
+// setReturningCalls collects the set-returning functions of a select list. They are evaluated in lockstep, as in
+// ROWS FROM. Their output is joined laterally to each row of FROM, or to each row of the grouped result.
 type selectSeries struct {
 	steps []*seriesStep
-	// behind says that they come after the groups and the window functions.
+	// afterGrouping is true if the functions are evaluated after grouping and window functions.
 	behind bool
-	// ofDistinct says that they come after DISTINCT ON, too.
+	// afterDistinct is true if they are also evaluated after DISTINCT ON.
 	ofDistinct bool
 }
 
-// seriesStep are functions whose rows go side by side. One that has others among its arguments is in the step
-// behind theirs.
+// setReturningLevel is a list of set-returning functions that are evaluated in lockstep. A function whose arguments
+// call other set-returning functions belongs to the level after theirs.
 type seriesStep struct {
 	base logical.ColumnID
 	rows []*plan.Series
 }
 
-// column makes a set-returning function of a select list a column. One of several columns is a row.
+// column binds a set-returning function call in a select list and returns the placeholder column for its values.
+// For a function with several output columns, it returns a row of placeholders.
 func (s *selectSeries) column(b *Binder, call *ast.Call, p *Clause) (expr.Expr, error) {
 	list, err := b.series(call, p)
 	if err != nil {
@@ -53,7 +54,7 @@ func (s *selectSeries) column(b *Binder, call *ast.Call, p *Clause) (expr.Expr, 
 	columns := make([]expr.Expr, len(list))
 	for i, f := range list {
 		n := -1
-		if p.Name != "SELECT" { // ORDER BY and GROUP BY mean those of the select list
+		if p.Name != "SELECT" { // ORDER BY and GROUP BY reuse identical calls from the select list
 			n = slices.IndexFunc(step.rows, func(other *plan.Series) bool {
 				return other.Kind == f.Kind && slices.EqualFunc(other.Args, f.Args, expr.Same)
 			})
@@ -72,7 +73,8 @@ func (s *selectSeries) column(b *Binder, call *ast.Call, p *Clause) (expr.Expr, 
 	return b.newRow(fieldsOf(call), columns, call)
 }
 
-// oneRow is the clause for what may return one value for each row only, and not the rows of a function.
+// withoutSetReturning returns a context like p that rejects set-returning functions. name is the construct to name
+// in the error.
 func (p *Clause) oneRow(name string) *Clause {
 	if p.series == nil {
 		return p
@@ -82,7 +84,7 @@ func (p *Clause) oneRow(name string) *Clause {
 	return &inner
 }
 
-// in reports whether an expression reads a column of the functions.
+// usedBy reports whether x reads the output of a function of this level.
 func (s *seriesStep) in(x expr.Expr) bool {
 	used := map[int]bool{}
 	expr.Columns(x, used)
@@ -98,7 +100,7 @@ func (s *selectSeries) in(x expr.Expr) bool {
 	return slices.ContainsFunc(s.steps, func(step *seriesStep) bool { return step.in(x) })
 }
 
-// each calls f for the arguments of all functions.
+// each calls f for every argument of every function.
 func (s *selectSeries) each(f func(*expr.Expr) error) error {
 	for _, step := range s.steps {
 		for _, series := range step.rows {
@@ -112,8 +114,9 @@ func (s *selectSeries) each(f func(*expr.Expr) error) error {
 	return nil
 }
 
-// placeSeries decides where the rows of the set-returning functions are made: beside those of FROM, where there is
-// nothing behind it or the query groups by the functions, else behind its groups and window functions.
+// placeSeries decides when the set-returning functions are evaluated. They are joined directly to the rows of FROM
+// if the query has no grouping or window functions, or if it groups by their results. Otherwise they are evaluated
+// after grouping and window functions.
 func (sel *selection) placeSeries(s *ast.Select, grouped bool) error {
 	series := sel.series
 	switch {
@@ -145,13 +148,13 @@ func (sel *selection) placeSeries(s *ast.Select, grouped bool) error {
 	return nil
 }
 
-// withSeries puts the rows of the set-returning functions into a query.
+// withSeries returns q with the output of the set-returning functions joined in.
 func (sel *selection) withSeries(q *logical.Select) *logical.Select {
 	b := sel.aggregates.binder
 	if !sel.series.behind {
 		number := func(i int) int { return i &^ seriesBase }
 		out, err := q.OverColumns(nil, number)
-		if err != nil { // it is no deeper than before
+		if err != nil { // not expected: renumbering does not deepen expressions
 			return q
 		}
 		if out.From = q.From; sel.from.nothing {
@@ -186,8 +189,8 @@ func (sel *selection) withSeries(q *logical.Select) *logical.Select {
 	return outer
 }
 
-// join puts the rows of the functions beside those of a relation; nil: there is none. number gives the columns of
-// their arguments their numbers.
+// join joins the output of the functions laterally to from, which is nil if the query has no FROM clause. number
+// maps the columns in their arguments to final column numbers.
 func (s *selectSeries) join(b *Binder, from logical.Relation, number func(int) int) logical.Relation {
 	for _, step := range s.steps {
 		outer := &outerValues{lateral: true}
@@ -200,7 +203,7 @@ func (s *selectSeries) join(b *Binder, from logical.Relation, number func(int) i
 				if err == nil {
 					x, err = b.capture(outer, x)
 				}
-				if err == nil { // always: it is no deeper than before
+				if err == nil { // always true: renumbering does not deepen expressions
 					over.Args[n] = x
 				}
 			}

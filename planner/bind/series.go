@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// setReturning reports whether a function returns rows.
+// setReturning reports whether e calls a set-returning function.
 func setReturning(e *ast.Call) bool {
 	switch e.Schema {
 	case "", "pg_catalog", "information_schema":
@@ -33,7 +33,8 @@ func setReturning(e *ast.Call) bool {
 	return false
 }
 
-// fieldsOf are the names of the columns of a set-returning function, where these have names of their own.
+// outputColumnNames returns the names of a set-returning function's output columns, or nil if the function does not
+// name them.
 func fieldsOf(e ast.Node) []string {
 	call, ok := e.(*ast.Call)
 	if !ok {
@@ -58,7 +59,8 @@ func fieldsOf(e ast.Node) []string {
 	return nil
 }
 
-// listsOf are the functions that make the arrays whose elements such a function returns, one for each column.
+// arrayEquivalents lists the set-returning functions that are implemented by unnesting arrays. It maps each to the
+// functions that build those arrays, one per output column.
 var listsOf = map[string][]string{
 	"string_to_table": {"string_to_array"}, "regexp_split_to_table": {"regexp_split_to_array"}, "regexp_matches": {"regexp_all"},
 	"json_array_elements": {"json_elements"}, "json_array_elements_text": {"json_elements_text"}, "json_object_keys": {"json_keys"},
@@ -67,7 +69,7 @@ var listsOf = map[string][]string{
 	"jsonb_each": {"jsonb_names", "jsonb_values"}, "jsonb_each_text": {"jsonb_names", "jsonb_texts"},
 }
 
-// lists binds such a function.
+// unnestArrayEquivalents binds a call of a function listed in arrayEquivalents.
 func (b *Binder) lists(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
 	var list []*plan.Series
 	for _, name := range listsOf[call.Name] {
@@ -90,7 +92,7 @@ func (b *Binder) lists(call *ast.Call, args []expr.Expr) ([]*plan.Series, error)
 	return list, nil
 }
 
-// catalogFunction is a function whose rows are a relation of the system; nil: e is none.
+// catalogFunction returns the virtual system table that implements the function call e, or nil if there is none.
 func (b *Binder) catalogFunction(e ast.Expr) *plan.VirtualTable {
 	call, ok := e.(*ast.Call)
 	switch {
@@ -104,7 +106,7 @@ func (b *Binder) catalogFunction(e ast.Expr) *plan.VirtualTable {
 	return pgcatalog.Lookup("pg_catalog", call.Name+"()")
 }
 
-// series binds a set-returning function: what makes each of its columns.
+// series binds a set-returning function call and returns one plan.Series per output column.
 func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 	call, err := callForm(call)
 	if err != nil {
@@ -137,7 +139,7 @@ func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 		if len(args) == 3 {
 			return one(subscriptsEitherWay(call, args[0], args[1], args[2]))
 		}
-	case "pg_partition_ancestors": // no table is partitioned
+	case "pg_partition_ancestors": // ssmr has no declarative table partitioning
 		return noElements(datum.RegClass), nil
 	case "pg_partition_tree":
 		return noElements(datum.RegClass, datum.RegClass, datum.Bool, datum.Int4), nil
@@ -169,7 +171,7 @@ func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 		list := make([]*plan.Series, len(fields))
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)
-			if err == nil && !part.Type().IsArray() { // it has one row
+			if err == nil && !part.Type().IsArray() { // a scalar result yields a single row
 				part, err = expr.NewArray(b.Context, part)
 			}
 			if err != nil {
@@ -198,7 +200,7 @@ func (b *Binder) series(call *ast.Call, p *Clause) ([]*plan.Series, error) {
 	return nil, pgerror.NotSupported("function %s", call.Name).At(call.Position())
 }
 
-// elementsOf is unnest of one array.
+// unnestSeries returns the series for unnest(array).
 func elementsOf(call *ast.Call, array expr.Expr) (*plan.Series, error) {
 	t := array.Type()
 	elem, ok := t.Elem()
@@ -209,13 +211,13 @@ func elementsOf(call *ast.Call, array expr.Expr) (*plan.Series, error) {
 		}
 		return nil, noFunction(call.Name, call, []expr.Expr{array})
 	}
-	if !elem.Is(datum.Record) { // see rowTypes
+	if !elem.Is(datum.Record) { // see rowTypeRegistry
 		elem.Mod = -1
 	}
 	return &plan.Series{Kind: plan.Unnest, Args: []expr.Expr{array}, Type: elem}, nil
 }
 
-// noElements are columns without rows.
+// emptySeries returns one series without rows for each of the given column types.
 func noElements(types ...datum.Type) (list []*plan.Series) {
 	for _, t := range types {
 		array, _ := t.Array()
@@ -225,7 +227,7 @@ func noElements(types ...datum.Type) (list []*plan.Series) {
 	return list
 }
 
-// subscripts is generate_subscripts: the numbers of an array's elements.
+// generateSubscripts binds generate_subscripts(array, dimension).
 func subscripts(call *ast.Call, array, dimension expr.Expr) (*plan.Series, error) {
 	ends := make([]expr.Expr, 2)
 	for i, name := range [...]string{"array_lower", "array_upper"} {
@@ -237,7 +239,7 @@ func subscripts(call *ast.Call, array, dimension expr.Expr) (*plan.Series, error
 	return generateSeries(call, ends)
 }
 
-// subscriptsEitherWay is subscripts, from the last one where reverse is true.
+// generateSubscriptsReversible binds generate_subscripts(array, dimension, reverse).
 func subscriptsEitherWay(call *ast.Call, array, dimension, reverse expr.Expr) (*plan.Series, error) {
 	s, err := subscripts(call, array, dimension)
 	if err != nil {
@@ -261,8 +263,8 @@ func subscriptsEitherWay(call *ast.Call, array, dimension, reverse expr.Expr) (*
 	return s, nil
 }
 
-// generateSeries chooses between integers, numerics and times by PostgreSQL's
-// preference: the narrowest type that all arguments can be passed as.
+// generateSeries binds generate_series. Like PostgreSQL, it picks the narrowest integer, numeric or timestamp type
+// to which all arguments can be implicitly cast.
 func generateSeries(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
 	if len(args) < 2 || len(args) > 3 {
 		return nil, noFunction(call.Name, call, args)

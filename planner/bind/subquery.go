@@ -10,8 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// inner binds a query that stands within an expression. known is what it knows of the row that the
-// expression is over.
+// subquery binds a query that is nested in an expression. known receives its references to outer queries.
 func (b *Binder) inner(s *ast.Select, n ast.Node, p *Clause) (q query, known *outerValues, err error) {
 	if p.NoQueries != nil {
 		refused := *p.NoQueries
@@ -22,7 +21,7 @@ func (b *Binder) inner(s *ast.Select, n ast.Node, p *Clause) (q query, known *ou
 	return q, known, err
 }
 
-// queryValue makes the expression of a bound query.
+// subqueryExpr registers a bound subquery with the optimizer and returns the expression for its value.
 func (b *Binder) queryValue(e logical.Expression, t datum.Type, known, operands *outerValues) (expr.Expr, error) {
 	e.Params = known.Params
 	args := known.Args
@@ -33,7 +32,7 @@ func (b *Binder) queryValue(e logical.Expression, t datum.Type, known, operands 
 	return expr.NewSubquery(b.optimizer.Expression(&e), t, args...)
 }
 
-// oneColumn refuses a query of several columns.
+// checkSingleColumn fails unless q returns exactly one column.
 func oneColumn(q *query, n ast.Node) error {
 	if len(q.columns) != 1 {
 		return pgerror.New(pgerror.SyntaxError, "subquery must return only one column").At(n.Position())
@@ -41,7 +40,7 @@ func oneColumn(q *query, n ast.Node) error {
 	return nil
 }
 
-// scalarQuery binds (SELECT ...) as a value.
+// scalarQuery binds a scalar subquery.
 func (b *Binder) scalarQuery(e *ast.Subquery, p *Clause) (expr.Expr, error) {
 	q, known, err := b.inner(e.Query, e, p)
 	if err != nil {
@@ -83,7 +82,8 @@ func (b *Binder) arrayQuery(e *ast.ArraySubquery, p *Clause) (expr.Expr, error) 
 	return x, At(err, e)
 }
 
-// arrayOf is the type of ARRAY(SELECT ...) by that of its column: arrays become one of a dimension more.
+// arrayOf returns the type of ARRAY(SELECT ...) for a column of type t. If t is an array type, the result has the
+// same type with one more dimension.
 func arrayOf(t datum.Type) (datum.Type, error) {
 	if t.IsArray() {
 		return t, nil
@@ -92,13 +92,13 @@ func arrayOf(t datum.Type) (datum.Type, error) {
 	if !ok {
 		return t, pgerror.New(pgerror.UndefinedObject, "could not find array type for data type %s", t)
 	}
-	if t.Is(datum.Record) { // see rowTypes
+	if t.Is(datum.Record) { // see rowTypeRegistry
 		array.Mod = t.Mod
 	}
 	return array, nil
 }
 
-// anyQuery binds left op ANY|ALL (SELECT ...); IN is = ANY.
+// anyQuery binds left op ANY|ALL (SELECT ...). IN is bound as = ANY.
 func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *ast.Select, n ast.Expr, p *Clause) (expr.Expr, error) {
 	list := []ast.Expr{left}
 	var values []expr.Expr
@@ -117,7 +117,7 @@ func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *a
 	}
 	single := len(values) == 1 && len(q.columns) == 1 && len(known.Params) == 0
 	few := op == "=" && kind == plan.AnySubquery && (q.meaning.Limit != nil || len(s.Locking) > 0)
-	if single && (p.once || few) { // a few rows are found by their keys, and no others are read, or locked
+	if single && (p.once || few) { // an array allows key lookups, so no other rows are read or locked
 		return b.anyOnce(kind, op, values[0], &q, n)
 	}
 	test, operands, err := b.compareColumns(op, values, &q, list, n)
@@ -128,7 +128,8 @@ func (b *Binder) anyQuery(kind plan.SubqueryKind, op string, left ast.Expr, s *a
 	return x, At(err, n)
 }
 
-// compareColumns compares values with the columns of a query, by position. The values are operands.
+// compareColumns builds the test that compares values with q's columns by position. The values are passed to the
+// test as parameters, which the second result lists.
 func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []ast.Expr, n ast.Node) (expr.Expr, *outerValues, error) {
 	switch {
 	case len(q.columns) > len(values):
@@ -141,7 +142,7 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []
 	left, right := make([]expr.Expr, len(values)), make([]expr.Expr, len(values))
 	for i, x := range values {
 		t := q.columns[i].Type
-		if x.Type() == datum.Unknown { // it is taken to be of the other side's type
+		if x.Type() == datum.Unknown { // an untyped value takes the type of the subquery's column
 			var err error
 			if x, err = expr.Coerce(x, t.WithMod(-1), expr.Implicit); err != nil {
 				return nil, nil, At(err, list[i])
@@ -177,7 +178,7 @@ func (b *Binder) compareColumns(op string, values []expr.Expr, q *query, list []
 	return test, operands, nil
 }
 
-// compareQuery binds (a, b) op (SELECT ...): the value of a query that compares.
+// compareQuery binds (a, b) op (SELECT ...) as a scalar subquery that returns the result of the comparison.
 func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *Clause) (expr.Expr, error) {
 	values, list, err := b.fieldList(row.Args, p)
 	if err != nil {
@@ -205,7 +206,8 @@ func (b *Binder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subquery, p *C
 	return x, At(err, e)
 }
 
-// compareOnce is compareQuery for a query that knows nothing of the row. Its row is one value, so keys can be found by it.
+// compareUncorrelated is compareQuery for an uncorrelated subquery. The subquery's row is computed once as a single
+// value, so its fields can be used for key lookups.
 func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *outerValues) (expr.Expr, error) {
 	right, err := b.fieldsOfQuery(q, known)
 	if err != nil {
@@ -214,7 +216,7 @@ func (b *Binder) compareOnce(op string, values []expr.Expr, q *query, known *out
 	return expr.NewRowCompare(op, values, right)
 }
 
-// fieldsOfQuery are the columns of a query's only row, as fields of one value.
+// fieldsOfQuery evaluates a single-row query as one composite value and returns an expression for each field.
 func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error) {
 	base := b.optimizer.Columns(len(q.columns))
 	names, fields := make([]string, len(q.columns)), make([]expr.Expr, len(q.columns))
@@ -239,8 +241,9 @@ func (b *Binder) fieldsOfQuery(q *query, known *outerValues) ([]expr.Expr, error
 	return values, nil
 }
 
-// rowQuery binds a query of several columns as that many values for a row of target. Each is a query of its own, of which
-// joins can be made, unless these could come to different rows.
+// multiColumnSubquery binds the subquery of SET (a, b) = (SELECT ...) and returns one expression per column. Each
+// column becomes a scalar subquery of its own, which the optimizer can turn into a join. If separate evaluations
+// could return different rows, the subquery is evaluated once as a composite value instead.
 func (b *Binder) rowQuery(e *ast.Subquery, count int, p *Clause, target *written) ([]expr.Expr, error) {
 	q, known, err := b.inner(e.Query, e, p)
 	if err != nil {
@@ -250,7 +253,7 @@ func (b *Binder) rowQuery(e *ast.Subquery, count int, p *Clause, target *written
 		return nil, pgerror.New(pgerror.SyntaxError, "number of columns does not match number of values").At(e.Position())
 	}
 	repeatable := b.optimizer.Repeatable(q.meaning)
-	if !repeatable && len(known.Params) > 0 { // it is run anew for each row, also with the same values
+	if !repeatable && len(known.Params) > 0 { // pass the key so that it reruns per row, even with equal arguments
 		for _, k := range target.table.PrimaryKey {
 			c := &target.table.Columns[k]
 			known.Params, known.Args = append(known.Params, b.optimizer.Outer(c.Type)), append(known.Args, expr.NewColumn(target.base+k, c.Type, c.Name))

@@ -8,8 +8,9 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// sameQuery makes one expression of subqueries that are written alike, where they are over rows that are grouped or made
-// distinct: so one of the select list is found again in GROUP BY and ORDER BY. x is what e was bound to.
+// dedupeSubquery returns the same expression for syntactically identical correlated subqueries in a query with
+// GROUP BY or DISTINCT. This lets a subquery in the select list match its copy in GROUP BY or ORDER BY. x and err
+// are the results of binding e.
 func (b *Binder) sameQuery(e ast.Expr, p *Clause, x expr.Expr, err error) (expr.Expr, error) {
 	q, ok := x.(*expr.Subquery)
 	if err != nil || !ok || p.Scope == nil || p.Scope.queries == nil || p.Name == "WHERE" || !ofInput(q) {
@@ -24,7 +25,8 @@ func (b *Binder) sameQuery(e ast.Expr, p *Clause, x expr.Expr, err error) (expr.
 	return q, nil
 }
 
-// ofInput reports whether an expression reads the rows of FROM, and nothing that is computed of several.
+// readsOnlyInputColumns reports whether x reads at least one column of FROM, and no aggregate or other placeholder
+// column.
 func ofInput(x expr.Expr) bool {
 	used := map[int]bool{}
 	expr.Columns(x, used)
@@ -36,7 +38,7 @@ func ofInput(x expr.Expr) bool {
 	return len(used) > 0
 }
 
-// repeats says that an expression may stand in several places of the statement.
+// markRepeated informs the optimizer that the subqueries in x may occur in several places in the statement.
 func (b *Binder) repeats(x expr.Expr) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		if q, ok := x.(*expr.Subquery); ok {
@@ -46,7 +48,7 @@ func (b *Binder) repeats(x expr.Expr) {
 	})
 }
 
-// appendTree encodes a tree but for its positions.
+// appendTree appends an encoding of a syntax tree that omits text positions.
 func appendTree(dst []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Invalid:

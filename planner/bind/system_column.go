@@ -9,26 +9,26 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// postgresColumns are the system columns that PostgreSQL's tables have. They are computed from what rows have here:
-// ctid from the primary key, xmin from the revision.
+// postgresSystemColumns lists PostgreSQL's system columns. ssmr does not store them. It computes ctid from the
+// primary key and xmin from the row's revision.
 var postgresColumns = []catalog.Column{
 	{Name: "ctid", Type: datum.TID}, {Name: "xmin", Type: datum.XID}, {Name: "xmax", Type: datum.XID},
 	{Name: "cmin", Type: datum.CID}, {Name: "cmax", Type: datum.CID}, {Name: "tableoid", Type: datum.OID},
 }
 
-// IsSystemColumn reports whether every table has a hidden column of a name.
+// IsSystemColumn reports whether name is one of the system columns that every table has.
 func IsSystemColumn(name string) bool {
 	named := func(c catalog.Column) bool { return c.Name == name }
 	return slices.ContainsFunc(catalog.SystemColumns[:], named) || slices.ContainsFunc(postgresColumns, named)
 }
 
-// tableRow is a row of a table, and where it begins.
+// tableRowRef identifies a table's row within a query by the table and the number of its first column.
 type tableRow struct {
 	*catalog.Table
 	base logical.ColumnID
 }
 
-// column is what a system column of PostgreSQL's is.
+// column returns the expression that computes one of PostgreSQL's system columns.
 func (t *tableRow) column(c *scopeColumn) expr.Expr {
 	switch c.name {
 	case "ctid":
@@ -45,14 +45,15 @@ func (t *tableRow) column(c *scopeColumn) expr.Expr {
 	return expr.NewConst(datum.NewInt(0), c.typ)
 }
 
-// version is xmin.
+// xmin returns the expression that computes xmin from the row's revision.
 func (t *tableRow) version() expr.Expr {
 	revision := &catalog.SystemColumns[catalog.RevisionColumn]
 	return function("row_version", expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name))
 }
 
-// replacedVersion is xmax in RETURNING of an upsert: 0 tells that the row was inserted. PostgreSQL has the lock there that
-// DO UPDATE took. Behind the row stands the one that was there before.
+// upsertXmax returns the expression for xmax in the RETURNING list of an upsert. It is 0 if the row was inserted
+// and nonzero if it was updated, as in PostgreSQL, whose xmax holds the lock taken by DO UPDATE. The expression
+// reads the old row, whose columns follow those of the new row.
 func replacedVersion(t *catalog.Table) expr.Expr {
 	replaced := tableRow{t, len(t.Columns) + len(catalog.SystemColumns)}
 	x, err := expr.NewCoalesce(nil, replaced.version(), expr.NewConst(datum.NewInt(0), datum.XID))
@@ -62,7 +63,7 @@ func replacedVersion(t *catalog.Table) expr.Expr {
 	return x
 }
 
-// function calls a function that is known to take such arguments.
+// mustFunction builds a call of a function that is known to accept args. It panics on error.
 func function(name string, args ...expr.Expr) expr.Expr {
 	x, err := expr.NewFunction(name, args...)
 	if err != nil {

@@ -10,16 +10,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Target is what a table's name stands for: table or virtual is set.
+// ResolvedRelation is the result of looking up a relation name. Either Table or Virtual is set.
 type Target struct {
 	Table    *catalog.Table
 	Virtual  *plan.VirtualTable
-	Sequence *catalog.Definition // that virtual shows
+	Sequence *catalog.Definition // set if Virtual exposes a sequence
 }
 
-// Lookup finds the table that a name means.
+// Lookup resolves a relation name.
 func (b *Binder) Lookup(n ast.TableName) (Target, error) {
-	if err := b.Interrupted(); err != nil { // a list may name thousands
+	if err := b.Interrupted(); err != nil { // a statement may name thousands of tables
 		return Target{}, err
 	}
 	if b.naming != nil {
@@ -28,8 +28,8 @@ func (b *Binder) Lookup(n ast.TableName) (Target, error) {
 	return b.search(n)
 }
 
-// search finds a table in the schema that its name says, or in the first one of the search path that
-// has one of the name.
+// search looks up a relation in the schema that qualifies its name or, if the name is unqualified, along the search
+// path.
 func (b *Binder) search(n ast.TableName) (Target, error) {
 	if n.Catalog != "" {
 		if err := b.CheckDatabase(n.Catalog, `"`+n.String()+`"`, n); err != nil {
@@ -54,7 +54,7 @@ func (b *Binder) search(n ast.TableName) (Target, error) {
 	return Target{}, noRelation(n)
 }
 
-// lookupIn finds the table of a name that says its schema.
+// lookupIn looks up a schema-qualified relation name.
 func (b *Binder) lookupIn(n ast.TableName) (Target, error) {
 	schema := b.LookupSchema(n.Schema)
 	if schema == nil {
@@ -89,7 +89,7 @@ func (b *Binder) Find(n catalog.Name) Target {
 	return Target{Virtual: b.extensionView(n)}
 }
 
-// OthersTemporary refuses a table or a sequence that is another session's own.
+// OtherSessionTempError returns the error for access to another session's temporary table or sequence.
 func OthersTemporary() *pgerror.Error {
 	return pgerror.New(pgerror.FeatureNotSupported, "cannot access temporary tables of other sessions")
 }
@@ -98,8 +98,7 @@ func noRelation(n ast.TableName) *pgerror.Error {
 	return pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", Qualified(n)).At(n.Position())
 }
 
-// Named finds the table that a schema change names: there, a schema that does not exist is an
-// error of its own.
+// LookupForDDL is like Lookup, but reports a missing schema with its own error, as DDL statements do.
 func (b *Binder) Named(n ast.TableName) (Target, error) {
 	if n.Schema != "" && b.SchemaNamed(n.Schema) == nil {
 		return Target{}, NoSchema(n.Schema)
@@ -107,7 +106,7 @@ func (b *Binder) Named(n ast.TableName) (Target, error) {
 	return b.Lookup(n)
 }
 
-// Path are the schemas that names without one are looked up in, in this order.
+// SearchPath returns the schemas in which unqualified names are looked up, in order.
 func (b *Binder) Path() []object.OID {
 	if b.Config.Path == nil {
 		return []object.OID{catalog.CatalogSchema, catalog.PublicSchema}
@@ -115,11 +114,11 @@ func (b *Binder) Path() []object.OID {
 	return b.Config.Path
 }
 
-// SchemaName is the name of a schema that there is.
+// SchemaName returns the name of an existing schema.
 func (b *Binder) SchemaName(id object.OID) string { return b.Config.Catalog.SchemaName(id) }
 
-// Shown is a table's name as messages have it: with its schema where the search path leads
-// elsewhere.
+// DisplayTableName returns t's name for use in messages. The name is schema-qualified unless the search path
+// resolves the bare name to t.
 func (b *Binder) Shown(t *catalog.Table) string {
 	for _, schema := range b.Path() {
 		if found := b.Find(catalog.Name{Schema: schema, Name: t.Name}); found != (Target{}) {
@@ -132,16 +131,17 @@ func (b *Binder) Shown(t *catalog.Table) string {
 	return b.SchemaName(t.Schema) + "." + t.Name
 }
 
-// Qualified is a name as PostgreSQL's errors have it, without the database.
+// QualifiedName formats n as PostgreSQL's error messages do, without the database name.
 func Qualified(n ast.TableName) string {
 	n.Catalog = ""
 	return n.String()
 }
 
-// isCatalogName reports whether PostgreSQL finds a bare name in pg_catalog.
+// isCatalogName reports whether name has the pg_ prefix of PostgreSQL's system catalogs.
 func isCatalogName(name string) bool { return len(name) > 3 && name[:3] == "pg_" }
 
-// writable finds the table whose rows a statement changes.
+// lookupWritable resolves the name of a table whose rows the statement modifies. It rejects all other kinds of
+// relations.
 func (b *Binder) writable(n ast.TableName) (*catalog.Table, error) {
 	found, err := b.Lookup(n)
 	t, err := b.changed(n, found, err)
@@ -160,7 +160,8 @@ func NotTable(name string) *pgerror.Error {
 	return pgerror.New(pgerror.WrongObjectType, "\"%s\" is not a table", name)
 }
 
-// Alterable is writable for a schema change.
+// LookupAlterable resolves the name of a table or view that a DDL statement alters. It rejects sequences and system
+// tables.
 func (b *Binder) Alterable(n ast.TableName) (*catalog.Table, error) {
 	t, err := b.Named(n)
 	return b.changed(n, t, err)
@@ -175,14 +176,13 @@ func (b *Binder) changed(n ast.TableName, t Target, err error) (*catalog.Table, 
 	}
 	if t.Virtual != nil {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot change table %q", Qualified(n)).
-			WithDetail("The tables in schema %s are views of the server.", plan.VirtualSchema).At(n.Position())
+			WithDetail("The tables in schema %s are read-only system views.", plan.VirtualSchema).At(n.Position())
 	}
 	b.Use(t.Table)
 	return t.Table, nil
 }
 
-// Unplaced takes the position from an error: PostgreSQL tells none in a schema
-// change.
+// WithoutPosition clears the position of err. PostgreSQL reports no position for errors in DDL.
 func Unplaced(err error) error {
 	if e := pgerror.As(err); e != nil {
 		e.Position = 0
@@ -190,7 +190,7 @@ func Unplaced(err error) error {
 	return err
 }
 
-// Use notes that the plan depends on a table's descriptor.
+// DependOnTable records that the plan depends on t's descriptor.
 func (b *Binder) Use(t *catalog.Table) {
 	for _, have := range b.tables {
 		if have == t {
@@ -204,8 +204,9 @@ func NoSchema(name string) *pgerror.Error {
 	return pgerror.New(pgerror.InvalidSchemaName, "schema %q does not exist", name)
 }
 
-// LookupSchema finds the schema in which a qualified name is looked up, and requires the USAGE privilege on it. It returns
-// nil if there is no such schema. The names in a stored view or policy were checked when it was created, and need no privilege.
+// LookupSchema finds the schema in which a qualified name is looked up, and requires the USAGE privilege on it. It
+// returns nil if there is no such schema. The names in a stored view or row security policy were checked when it
+// was created, and need no privilege.
 func (b *Binder) LookupSchema(name string) *catalog.Schema {
 	schema := b.SchemaNamed(name)
 	if schema != nil && (b.naming == nil || b.naming.noting) {
@@ -214,7 +215,8 @@ func (b *Binder) LookupSchema(name string) *catalog.Schema {
 	return schema
 }
 
-// SchemaNamed finds a schema; nil if there is none.
+// SchemaNamed returns the schema with the given name, or nil if there is none. pg_temp refers to the session's
+// temporary schema.
 func (b *Binder) SchemaNamed(name string) *catalog.Schema {
 	if name == "pg_temp" {
 		name = b.Config.Temporary

@@ -13,20 +13,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// TypeName finds the type that a name means: one of PostgreSQL's, or one that a user has made. For a domain
-// it is the type below.
+// TypeName resolves the name of a built-in or user-defined type. For a domain it returns the base type.
 func (b *Binder) TypeName(n ast.TypeName) (datum.Type, error) {
 	t, _, err := b.TypeOrDomain(n)
 	return t, err
 }
 
-// informationTypes are the types below the domains of information_schema, which are all that queries show of these.
+// informationSchemaTypes maps the domains of information_schema to their base types. Queries only ever expose the
+// base types.
 var informationTypes = map[string]datum.Type{
 	"cardinal_number": datum.Int4, "character_data": datum.Varchar, "sql_identifier": datum.Name,
 	"time_stamp": datum.TimestampTZ, "yes_or_no": datum.Varchar,
 }
 
-// TypeOrDomain is TypeName with the domain that the name means, or whose arrays; nil where it means none.
+// TypeOrDomain is like TypeName, but also returns the domain if n names a domain or an array of one. Otherwise the
+// domain is nil.
 func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
 	if t, ok := informationTypes[n.Name]; ok && n.Schema == "information_schema" {
 		if len(n.Bounds) > 0 {
@@ -59,7 +60,7 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 	if len(n.Mods) > 0 {
 		return datum.Type{}, nil, pgerror.New(pgerror.SyntaxError, "type modifier is not allowed for type %q", d.Name).At(n.Position())
 	}
-	if catalog.TypeNumber(datum.Type{OID: uint32(d.OID)}) != 0 { // which never changes
+	if catalog.TypeNumber(datum.Type{OID: uint32(d.OID)}) != 0 { // other types never change, so they need no dependency
 		b.definitions = append(b.definitions, d.Ref())
 	}
 	b.naming.noteName(n, catalog.NameUse{Type: d.OID})
@@ -81,7 +82,7 @@ func (b *Binder) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain
 	return t, nil, nil
 }
 
-// BuiltinType finds a type of PostgreSQL's.
+// BuiltinType resolves the name of a built-in PostgreSQL type.
 func BuiltinType(n ast.TypeName) (datum.Type, error) {
 	name := n.Name
 	if err := expr.AbsentType(name); err != nil {
@@ -91,7 +92,7 @@ func BuiltinType(n ast.TypeName) (datum.Type, error) {
 		name += "[]"
 	}
 	t, err := datum.ByName(name, n.Mods)
-	if err == nil && t.OfUser() { // that of an extension, which has a schema
+	if err == nil && t.OfUser() { // an extension's type must be looked up in its schema
 		err = pgerror.New(pgerror.UndefinedObject, "type %q does not exist", n.Name)
 	}
 	if err != nil {
@@ -114,7 +115,8 @@ func BuiltinType(n ast.TypeName) (datum.Type, error) {
 	return t, nil
 }
 
-// warnOfPrecision tells the client that it gets less precision than it has asked for.
+// warnReducedPrecision notifies the client if the requested precision of a time type exceeds the maximum and is
+// reduced.
 func (b *Binder) warnOfPrecision(n ast.TypeName, t datum.Type) {
 	const most = 6
 	if len(n.Mods) == 0 || b.Config.Notice == nil {
@@ -147,8 +149,8 @@ func (b *Binder) warnOfPrecision(n ast.TypeName, t datum.Type) {
 	})
 }
 
-// intervalFields is the mask of "day to second" and the like, as PostgreSQL has
-// it in a type modifier.
+// intervalFields converts an interval field list such as "day to second" to the bit mask that PostgreSQL stores in
+// the type modifier.
 func intervalFields(fields string) (int32, bool) {
 	bits := []struct {
 		name string
@@ -173,7 +175,7 @@ func intervalFields(fields string) (int32, bool) {
 	return 0, false
 }
 
-// NamedType finds a type that a user has made; nil if there is none of the name.
+// NamedType looks up a user-defined type. It returns nil if there is none with that name.
 func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 	snap := b.Config.Catalog
 	name := catalog.Name{Name: n.Name, Space: catalog.Types}
@@ -197,7 +199,8 @@ func (b *Binder) NamedType(n ast.TypeName) *catalog.Definition {
 	return nil
 }
 
-// useDomain has the plan depend on a domain and on those below it, and returns the conditions of all.
+// useDomain makes the plan depend on a domain and on the domains that it is based on. It returns their combined
+// constraints.
 func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
 	chain := catalog.ChainOf(d.OID, b.Config.Catalog.Definitions)
 	for _, one := range chain {
@@ -206,7 +209,8 @@ func (b *Binder) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDom
 	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
 }
 
-// declaredDomain is the domain of a cast or of a column, which their expressions do not tell; nil for all else. These were bound before.
+// declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It
+// returns nil if e has no domain. e must already have been bound successfully.
 func (b *Binder) declaredDomain(e ast.Expr, p *Clause) *catalog.ColumnDomain {
 	switch e := e.(type) {
 	case *ast.Cast:
@@ -224,7 +228,7 @@ func (b *Binder) declaredDomain(e ast.Expr, p *Clause) *catalog.ColumnDomain {
 	return nil
 }
 
-// domainOf finds the domain that a type is, or has arrays of; nil: there is none.
+// domainOf returns the domain if t is a domain or an array of one, and nil otherwise.
 func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
 	if !t.OfUser() {
 		return nil, false
@@ -236,7 +240,8 @@ func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
 	return d, array
 }
 
-// paramTypes begins with the declared parameters. One of a domain is of the type below that.
+// paramTypes returns the initial parameter types from the client's declarations. A domain is replaced by its base
+// type.
 func (c *Config) paramTypes() *expr.ParamTypes {
 	types := slices.Clone(c.Params)
 	for i, t := range c.Params {

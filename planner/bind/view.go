@@ -14,9 +14,9 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 )
 
-// A view is kept as text, and bound for each statement that reads it. Its query stands where a query in
-// FROM would. What it reads its owner needs the privileges for, and row level security is the owner's,
-// unless the view says that they are those of who reads it (security_invoker).
+// A view is stored as text and bound again for each statement that reads it. Its query is treated like a subquery
+// in FROM. Privileges and row-level security on the underlying tables are checked for the view's owner, or for the
+// current role if the view has security_invoker.
 
 // fromView binds a view in FROM.
 func (b *Binder) fromView(f *source, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
@@ -25,7 +25,7 @@ func (b *Binder) fromView(f *source, t *catalog.Table, e *ast.Table) (logical.Re
 	if err != nil {
 		return nil, err
 	}
-	first := b.optimizer.Columns(len(q.columns) + 1) // the last one is for missingRow
+	first := b.optimizer.Columns(len(q.columns) + 1) // the extra column is for isNullExtended
 	r, err := b.tableRelation(t, e, first)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (b *Binder) fromView(f *source, t *catalog.Table, e *ast.Table) (logical.Re
 	return f.add(r, rows), nil
 }
 
-// viewColumns are the columns of a view, whose query has its own from base on.
+// viewColumns returns the columns of a view, numbered from base.
 func viewColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 	var columns []scopeColumn
 	for i, c := range t.Columns {
@@ -63,33 +63,34 @@ func (b *Binder) viewQuery(t *catalog.Table) (q query, err error) {
 	return q, b.sameColumns(t, &q)
 }
 
-// maxViews bounds the views that are bound for a statement. Where each reads the next one twice, there are twice as many
-// at each level.
+// maxViews limits the view expansions in one statement. Their number grows exponentially if each view reads the
+// next one twice.
 const maxViews = 1000
 
-// enterView reads the query of a view, and begins to bind it, until back is called.
+// enterView parses a view's query and switches the binder to the view's names, settings and owner. The caller must
+// call back to restore the previous state.
 func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err error) {
 	v := t.View
 	switch {
 	case slices.Contains(b.expanding, t):
 		return nil, nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in rules for relation \"%s\"", t.Name)
 	case len(b.expanding) == maxExpanding:
-		return nil, nil, pgerror.New("54001", "views read views, more than %d deep", maxExpanding)
+		return nil, nil, pgerror.New("54001", "views are nested more than %d levels deep", maxExpanding)
 	}
 	if b.views++; b.views > maxViews {
 		return nil, nil, pgerror.New("54001", "statement is too complex").
-			WithDetail("With the views that its views read it has more than %d.", maxViews)
+			WithDetail("The statement reads more than %d views, including views read by other views.", maxViews)
 	}
 	for _, n := range v.Names[1:] {
 		if b.Config.Catalog.TableByOID(n.Table) == nil {
-			return nil, nil, pgerror.New(pgerror.UndefinedTable, "what view \"%s\" reads does not exist any more", t.Name)
+			return nil, nil, pgerror.New(pgerror.UndefinedTable, "a relation used by view \"%s\" no longer exists", t.Name)
 		}
 	}
 	format := b.keptFormat()
 	format.DateOrder, format.IntervalStyle = v.DateOrder, v.IntervalStyle
 	if v.Zone != "" {
 		if format.Location, err = datum.ParseTimeZone(v.Zone); err != nil {
-			return nil, nil, pgerror.New(pgerror.InternalError, "the time zone of view \"%s\" is not known here", t.Name)
+			return nil, nil, pgerror.New(pgerror.InternalError, "time zone of view \"%s\" is not recognized on this node", t.Name)
 		}
 	}
 	stmt, err := b.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
@@ -110,36 +111,36 @@ func (b *Binder) enterView(t *catalog.Table) (s *ast.Select, back func(), err er
 	}, nil
 }
 
-// keptFormat is what text of the catalog is read with: the session's settings do not matter, the names are
-// the same.
+// storedTextFormat returns the format for parsing literals in SQL text stored in the catalog. It ignores the
+// session's settings, but resolves object names through the session's datum.Names.
 func (b *Binder) keptFormat() *datum.Format {
 	f := &datum.Format{}
 	if b.Config.Format != nil {
 		f.Names = b.Config.Format.Names
 	}
-	if checked, ok := f.Names.(interface{ Stored() datum.Names }); ok { // readers need no USAGE on the schemas that it names
+	if checked, ok := f.Names.(interface{ Stored() datum.Names }); ok { // readers need no USAGE on the schemas that the text names
 		f.Names = checked.Stored()
 	}
 	return f
 }
 
-// sameColumns has the query of a view return the types that the view was made with.
+// checkViewColumns fails unless the view's query still returns the column types that the view was created with.
 func (b *Binder) sameColumns(t *catalog.Table, q *query) error {
 	columns := viewColumns(t, 0)
 	if len(columns) != len(q.columns) {
-		return pgerror.New(pgerror.InternalError, "view \"%s\" has other columns than its query", t.Name)
+		return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", t.Name)
 	}
 	for i, c := range columns {
 		if q.columns[i].Type != c.typ {
-			return pgerror.New(pgerror.DatatypeMismatch, "column \"%s\" of view \"%s\" has another type now", c.name, t.Name).
-				WithHint("CREATE OR REPLACE VIEW makes the view anew.")
+			return pgerror.New(pgerror.DatatypeMismatch, "type of column \"%s\" of view \"%s\" has changed", c.name, t.Name).
+				WithHint("Use CREATE OR REPLACE VIEW to recreate the view.")
 		}
 	}
 	return nil
 }
 
-// apart begins to bind something that was written elsewhere: nothing around it has a meaning in it. What
-// is returned ends that.
+// enterStoredText prepares to bind a view query or row security condition, in which the enclosing statement's WITH
+// queries and parameters are not visible. The returned function restores the previous state.
 func (b *Binder) apart(n *naming, literals *expr.Literals) (back func()) {
 	with, around, read, params := b.with, b.naming, b.literals, b.params
 	n.belowNoting = around != nil && (around.noting || around.belowNoting)
@@ -147,7 +148,7 @@ func (b *Binder) apart(n *naming, literals *expr.Literals) (back func()) {
 	return func() { b.with, b.naming, b.literals, b.params = with, around, read, params }
 }
 
-// role is who needs the rights on what is bound now, and whom row level security is for.
+// effectiveRole returns the role whose privileges and row security policies apply to the text being bound.
 func (b *Binder) role() object.RoleID {
 	if b.owner == 0 {
 		return b.Config.Role
@@ -155,14 +156,15 @@ func (b *Binder) role() object.RoleID {
 	return b.Config.Catalog.Entry(b.owner, catalog.TableClass).Owner
 }
 
-// edit is a place of a view's query that is kept otherwise than it was written.
+// textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
+// reference, or a *, which is expanded.
 type edit struct {
-	at   int // characters from 1
+	at   int // 1-based character position
 	use  catalog.NameUse
-	star []string // what a star stands for; nil: the place has a name
+	star []string // the columns that a * expands to; nil for an object name
 }
 
-// noteUse notes a place that names a table.
+// noteUse records a reference to a table in the text.
 func (n *naming) noteUse(e *ast.Table) {
 	if n == nil || !n.noting {
 		return
@@ -170,7 +172,7 @@ func (n *naming) noteUse(e *ast.Table) {
 	n.noteFrom(e, catalog.NameUse{Name: slices.IndexFunc(n.tables[1:], func(t catalog.NamedTable) bool { return t.Name == e.Name.String() }) + 1})
 }
 
-// noteFrom notes a place in FROM that names a table or a sequence.
+// noteFrom records a reference to a table or sequence in FROM.
 func (n *naming) noteFrom(e *ast.Table, u catalog.NameUse) {
 	if n == nil || !n.noting {
 		return
@@ -181,14 +183,14 @@ func (n *naming) noteFrom(e *ast.Table, u catalog.NameUse) {
 	n.edits = append(n.edits, edit{at: e.Name.Position(), use: u})
 }
 
-// noteName notes a place that names a type of a user, or a function of an extension.
+// noteName records a reference to a user-defined type or an extension's function.
 func (n *naming) noteName(at ast.Node, u catalog.NameUse) {
 	if n != nil && n.noting {
 		n.edits = append(n.edits, edit{at: at.Position(), use: u})
 	}
 }
 
-// noteClasses has the literals noted that name a table, a view or a sequence as regclass.
+// recordRegclassLiterals makes n record the regclass literals that name a table, view or sequence.
 func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
 	n.literal = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
 		if !typ.Is(datum.RegClass) {
@@ -201,8 +203,9 @@ func (n *naming) noteClasses(snap *catalog.Snapshot) *naming {
 	return n
 }
 
-// withSequenceClass gives the arguments of a call. In a view or a policy, the literal of nextval('s') and its kin is one
-// of regclass: a text would be looked up in the search path of who calls.
+// withSequenceClass returns the arguments of a call. In a view or row security policy, it casts the literal in
+// nextval('s') and related functions to regclass. Otherwise the name would be resolved in the search path of
+// whichever session runs the query.
 func (b *Binder) withSequenceClass(e *ast.Call, p *Clause) []ast.Expr {
 	if b.naming == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
 		return e.Args
@@ -219,14 +222,14 @@ func (b *Binder) withSequenceClass(e *ast.Call, p *Clause) []ast.Expr {
 	return append([]ast.Expr{class}, e.Args[1:]...)
 }
 
-// noteKeyed notes that the query needs a table to have its primary key.
+// notePrimaryKeyDependency records that the query is valid only as long as t keeps its primary key.
 func (n *naming) noteKeyed(t *catalog.Table) {
 	for i := 1; n != nil && n.noting && i < len(n.tables); i++ {
 		n.tables[i].Keyed = n.tables[i].Keyed || n.tables[i].Table == t.OID
 	}
 }
 
-// noteStar notes what a star stands for.
+// noteStar records the columns that a * expands to.
 func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
 	if n == nil || !n.noting {
 		return
@@ -240,8 +243,8 @@ func (n *naming) noteStar(ref *ast.ColumnRef, items []item, in []*relation) {
 	n.edits = append(n.edits, edit{at: ref.Position(), star: names})
 }
 
-// ViewQuery binds the query that makes a relation, and has a view keep it. The columns have the names that
-// are given.
+// BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
+// columns, renamed according to names. If t is a view, it also stores the query in t.View.
 func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]session.Column, error) {
 	n := noting(t).noteClasses(b.Config.Catalog)
 	define := b.definition
@@ -275,7 +278,8 @@ func (b *Binder) ViewQuery(t *catalog.Table, s *ast.Select, text string, offset 
 	return q.columns, err
 }
 
-// checkStars refuses a view that could not be read with names in the places of its stars: where two columns have one, say.
+// checkStars rejects a view whose query no longer binds after each * is replaced by column names. This happens, for
+// example, if two columns have the same name.
 func (b *Binder) checkStars(v *catalog.View) error {
 	again := New(b.Context, b.Config)
 	stmt, err := again.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
@@ -288,8 +292,8 @@ func (b *Binder) checkStars(v *catalog.View) error {
 	return Unplaced(err)
 }
 
-// described binds a query that changes data for its columns alone: nothing of it gets into the plan but the schemas
-// that it needs.
+// describeOnly binds a data-modifying query only to determine its result columns. It adds nothing to the plan
+// except the required schema privileges.
 func (b *Binder) described(s *ast.Select, _ *naming) (query, error) {
 	apart := New(b.Context, b.Config)
 	q, err := apart.query(s, nil, nil)
@@ -297,14 +301,14 @@ func (b *Binder) described(s *ast.Select, _ *naming) (query, error) {
 	return q, err
 }
 
-// definition binds the query of a view that is made. Who makes it need not be allowed to read what it
-// reads, but to use the schemas that it names.
+// bindViewDefinition binds the query of a view that is being created. The creator needs USAGE on the schemas that
+// the query names, but no privileges on the tables that it reads.
 func (b *Binder) definition(s *ast.Select, n *naming) (query, error) {
 	needs := b.needs
 	defer func() { b.needs = needs }()
-	defer b.optimizer.Forget(b.optimizer.Expressions()) // the query is run by those who read the view
+	defer b.optimizer.Forget(b.optimizer.Expressions()) // the query runs when the view is read, not now
 	defer b.apart(n, b.literals)()
-	b.needs, b.params = nil, b.Config.paramTypes() // of a prepared query
+	b.needs, b.params = nil, b.Config.paramTypes() // a prepared query may have parameters
 	q, err := b.query(s, nil, nil)
 	if err != nil {
 		return q, err

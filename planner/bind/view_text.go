@@ -72,7 +72,7 @@ func (n *naming) cut(ctx context.Context, text string, offset int) (parts []stri
 }
 
 func errStar() error {
-	return pgerror.NotSupported("this * in a view").WithHint("Name the columns.")
+	return pgerror.NotSupported("this * in a view").WithHint("List the columns explicitly.")
 }
 
 // tokenized is a text with its tokens.

@@ -14,36 +14,39 @@ import (
 	"github.com/ssmr/ssmr/planner/optimize"
 )
 
-// written is a table whose rows a statement writes. It may have named a view for it: one whose rows are
-// those of one table, as PostgreSQL's automatically updatable views are.
+// writeTarget is the table whose rows a statement writes. The statement may name the table directly or through
+// automatically updatable views, as in PostgreSQL.
 type written struct {
 	binder *Binder
 	table  *catalog.Table
-	base   logical.ColumnID // where the table's row begins
-	// relation is the row as the statement knows it, where the condition of the views.
+	base   logical.ColumnID // number of the table's first column
+	// relation holds the columns as the statement sees them. writeTarget.where is the AND of the WHERE conditions
+	// of the views.
 	relation *relation
 	where    expr.Expr
-	barrier  bool // one of the views has security_barrier
-	// conditions are those of single views, and checks what CHECK OPTION demands of the new row, which
-	// begins at 0.
+	barrier  bool // at least one of the views has security_barrier
+	// conditions holds the WHERE condition of each view. checks holds those that CHECK OPTION enforces on the new
+	// row. Both number the table's columns from 0.
 	conditions, checks []command.RowCheck
-	asks               bool          // checks have queries that are run for each row: partitions cannot test them
-	views              []writtenView // from the one that is named
-	owner              object.OID    // the view whose owner writes the table; 0: who executes
-	verb               string        // of errors: "insert into"
+	asks               bool          // checks has correlated subqueries, which partitions cannot evaluate
+	views              []writtenView // outermost first, starting with the view that the statement names
+	owner              object.OID    // the view whose owner's privileges apply; 0 for the current role
+	verb               string        // the operation in error messages, such as "insert into"
 }
 
-// writtenView is a view through which a table is written.
+// updatableView is a view through which a statement writes to a table.
 type writtenView struct {
 	view    *catalog.Table
-	owner   object.OID // as in written, for the view
-	columns []int      // of the table, for each of the view's; -1: it cannot be written
+	owner   object.OID // as in writeTarget, but for access to this view
+	columns []int      // the table column for each view column; -1 if not updatable
 }
 
-// filling is the verb of an INSERT that fills a materialized view.
+// fillVerb is the writeTarget.verb of the INSERT that populates a materialized view or the table of CREATE TABLE
+// AS.
 const filling = "fill"
 
-// writes finds what a statement writes. begin says where the table's row begins.
+// resolveWriteTarget resolves the table or view that a statement writes to. begin returns the number to assign to
+// the base table's first column.
 func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*written, error) {
 	lookup := b.Lookup
 	if verb == filling {
@@ -71,8 +74,8 @@ func (b *Binder) writes(ref *ast.Table, verb string, begin func(*catalog.Table) 
 	return w, err
 }
 
-// lookupFilled finds the relation that CREATE TABLE AS or REFRESH fills. The caller has resolved the name already, and the
-// owner of a materialized view needs no USAGE privilege on its schema.
+// lookupFillTarget finds the relation that CREATE TABLE AS or REFRESH populates. The caller has resolved the name
+// already, and the owner of a materialized view needs no USAGE privilege on its schema.
 func (b *Binder) lookupFilled(n ast.TableName) (Target, error) {
 	if schema := b.SchemaNamed(n.Schema); schema != nil {
 		if t := b.Config.Catalog.Names[catalog.Name{Schema: schema.ID, Name: n.Name}]; t != nil {
@@ -82,7 +85,7 @@ func (b *Binder) lookupFilled(n ast.TableName) (Target, error) {
 	return Target{}, noRelation(n)
 }
 
-// openView takes a view for the rows of the table below it.
+// resolveUpdatableView resolves a write to view v into a write to its base table.
 func (b *Binder) openView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*written, error) {
 	owner := b.owner
 	s, back, err := b.enterView(v)
@@ -104,7 +107,8 @@ func (b *Binder) openView(v *catalog.Table, ref *ast.Table, verb string, begin f
 	return w, w.over(s, ref)
 }
 
-// singleTable is the one table that a query reads, whose rows are its own; or why it has none.
+// singleTable returns the only relation that s reads, if each result row corresponds to one of its rows. Otherwise
+// it returns the reason why a view with this query is not updatable.
 func singleTable(s *ast.Select) (from *ast.Table, reason string) {
 	switch {
 	case s.Distinct:
@@ -137,12 +141,13 @@ func notUpdatable(v *catalog.Table, verb, reason string) error {
 			map[string]string{"INSERT": "inserting into the view", "UPDATE": "updating the view", "DELETE": "deleting from the view"}[how], how, how)
 }
 
-// over binds the query of a view over the rows of what it reads, which take the view's names.
+// applyView binds the view's query s on top of the underlying relation, and makes the view's columns the ones that
+// the statement sees.
 func (w *written) over(s *ast.Select, ref *ast.Table) error {
 	b, v := w.binder, w.views[0].view
 	sel := &selection{from: &source{scope: &Scope{relations: []*relation{w.relation}}}, series: &selectSeries{}}
 	sel.aggregates.binder = b
-	var needs [][]catalog.Need // of each column
+	var needs [][]catalog.Need // the privileges needed to read each column
 	statement := b.needs
 	for _, it := range s.Items {
 		b.needs = nil
@@ -168,7 +173,7 @@ func (w *written) over(s *ast.Select, ref *ast.Table) error {
 	return w.rename(sel, needs, ref)
 }
 
-// Condition adds the view's condition on the rows, and what CHECK OPTION makes of the views' conditions.
+// addViewCondition adds the view's WHERE condition to w, along with the checks that its CHECK OPTION requires.
 func (w *written) condition(s *ast.Select) error {
 	b, v := w.binder, w.views[0].view
 	if s.Where != nil {
@@ -194,19 +199,20 @@ func (w *written) condition(s *ast.Select) error {
 		if w.verb == "delete from" {
 			continue
 		}
-		if readsSystemColumn(c.Cond, w.table) { // a row has none before it is written
+		if readsSystemColumn(c.Cond, w.table) { // a row has no system columns until it is written
 			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
 		}
 		if asksPerRow(c.Cond) {
 			w.asks = true
-			b.repeats(c.Cond) // the statement's condition has them, too
+			b.repeats(c.Cond) // the statement's WHERE contains the same subqueries
 		}
 		w.checks = append(w.checks, c)
 	}
 	return nil
 }
 
-// within is a condition on the rows that the views show. cond may be nil.
+// restrictToView combines cond, which may be nil, with the conditions of the views. Under security_barrier, the
+// views' conditions are evaluated first.
 func (w *written) within(cond expr.Expr) (expr.Expr, error) {
 	switch {
 	case w.where == nil:
@@ -217,13 +223,13 @@ func (w *written) within(cond expr.Expr) (expr.Expr, error) {
 		return expr.NewAnd(w.where, cond)
 	}
 	w.binder.repeats(w.where)
-	if err := w.binder.growBy(expr.Size(w.where) * nodeBytes); err != nil { // it doubles from view to view
+	if err := w.binder.growBy(expr.Size(w.where) * nodeBytes); err != nil { // the condition doubles in size with each view
 		return nil, err
 	}
 	return optimize.BehindBarrier(w.where, cond)
 }
 
-// readsSystemColumn reports whether a condition on a row of a table, which begins at 0, reads more than the table's own columns.
+// readsSystemColumn reports whether x reads a system column of t. x must number t's columns from 0.
 func readsSystemColumn(x expr.Expr, t *catalog.Table) bool {
 	read := map[int]bool{}
 	expr.Columns(x, read)
@@ -235,8 +241,9 @@ func readsSystemColumn(x expr.Expr, t *catalog.Table) bool {
 	return false
 }
 
-// checkable is the condition x of a view as partitions can check it, where CHECK OPTION may want that: its subqueries
-// are run once, as those of policies are. It is x where they cannot be.
+// pushableCheck returns a form of the view condition x that partitions can evaluate for CHECK OPTION. Its
+// subqueries are made uncorrelated, as in row security policies. It returns x itself if that is unnecessary or
+// impossible.
 func (w *written) checkable(where ast.Expr, x expr.Expr) expr.Expr {
 	b := w.binder
 	if !b.checking || w.verb == "delete from" || !expr.HasSubquery(x) {
@@ -249,7 +256,8 @@ func (w *written) checkable(where ast.Expr, x expr.Expr) expr.Expr {
 	return once
 }
 
-// rename gives the row the view's columns.
+// exposeViewColumns replaces w.relation with a relation that has the view's name and columns, and maps those
+// columns to the table's.
 func (w *written) rename(sel *selection, needs [][]catalog.Need, ref *ast.Table) error {
 	b, level := w.binder, &w.views[0]
 	r := &relation{name: level.view.Name, schema: b.SchemaName(level.view.Schema), read: w.where != nil}
@@ -259,10 +267,10 @@ func (w *written) rename(sel *selection, needs [][]catalog.Need, ref *ast.Table)
 	level.columns = make([]int, len(level.view.Columns))
 	for i, c := range viewColumns(level.view, 0) {
 		if i >= len(sel.items) {
-			return pgerror.New(pgerror.InternalError, "view \"%s\" has other columns than its query", level.view.Name)
+			return pgerror.New(pgerror.InternalError, "columns of view \"%s\" do not match its query", level.view.Name)
 		}
 		c.x, c.in, c.needs = sel.items[i].x, r, needs[i]
-		b.repeats(c.x) // wherever the statement names the column
+		b.repeats(c.x) // evaluated wherever the statement references the column
 		level.columns[c.attr-1] = -1
 		if column, ok := c.x.(*expr.Column); ok && column.Index-w.base < len(w.table.Columns) {
 			level.columns[c.attr-1] = column.Index - w.base
@@ -276,7 +284,7 @@ func (w *written) rename(sel *selection, needs [][]catalog.Need, ref *ast.Table)
 	return r.rename(ref.Columns, "table")
 }
 
-// column finds a column that the statement sets, as one of the table.
+// column resolves an assignment target and returns its index in the base table.
 func (w *written) column(name ast.Ident) (int, error) {
 	if len(w.views) == 0 {
 		return ColumnByName(w.table, name)
@@ -291,7 +299,8 @@ func (w *written) column(name ast.Ident) (int, error) {
 	return 0, w.fixed(i)
 }
 
-// viewDefault is the column of the first of some views that gives a column of the table a default, its own or its domain's; nil: none does.
+// viewDefault finds the first of views that defines a default for the given table column, directly or through a
+// domain. It returns that view's column, or nil if there is none.
 func (b *Binder) viewDefault(views []writtenView, column int) *catalog.Column {
 	for _, l := range views {
 		for i, c := range l.columns {
@@ -303,14 +312,14 @@ func (b *Binder) viewDefault(views []writtenView, column int) *catalog.Column {
 	return nil
 }
 
-// fixed is the error that a column of the view cannot be written.
+// nonUpdatableColumnError returns the error for an assignment to view column i, which is not updatable.
 func (w *written) fixed(i int) error {
 	v := w.views[0].view
 	return pgerror.New(pgerror.FeatureNotSupported, "cannot %s column \"%s\" of view \"%s\"", w.verb, v.Columns[i].Name, v.Name).
 		WithDetail("View columns that are not columns of their base relation are not updatable.")
 }
 
-// Need notes what is needed to write columns of the table, and of the views before it.
+// requirePrivilege records the privileges needed to write the given columns, on each view and on the base table.
 func (w *written) need(rights privilege.Set, columns ...int) {
 	b := w.binder
 	around := b.owner
@@ -329,7 +338,7 @@ func (w *written) need(rights privilege.Set, columns ...int) {
 	b.Need(w.table.OID, rights, columns...)
 }
 
-// asOwner binds something for whom the table is written by.
+// asOwner calls fn with the effective role set to the role that writes the base table.
 func (w *written) asOwner(fn func() error) error {
 	around := w.binder.owner
 	defer func() { w.binder.owner = around }()
@@ -337,7 +346,8 @@ func (w *written) asOwner(fn func() error) error {
 	return fn()
 }
 
-// ViewWritable are the columns of a new view that can be written. The error says why there are none.
+// UpdatableViewColumns returns the indexes of the updatable columns of a new view. If the view is not updatable,
+// the error explains why.
 func (b *Binder) ViewWritable(v *catalog.Table) ([]int, error) {
 	needs, nodes := b.needs, b.optimizer.Expressions()
 	defer func() { b.needs = needs; b.optimizer.Forget(nodes) }()

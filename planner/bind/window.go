@@ -13,38 +13,38 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// windowBase is where the columns begin that stand for window functions while a query is
-// bound; they are above all others.
+// windowBase is the first of the placeholder column numbers that represent window function calls during binding.
+// They lie above those of aggregates and grouping keys.
 const windowBase = groupBase << 1
 
-// maxWindows bounds the windows of one query. Each is a stage, and can name another.
+// maxWindows limits the windows in one query, because each becomes a plan stage and can refer to another.
 const maxWindows = 1000
 
 func errTooManyWindows() error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "a query can have at most %d windows", maxWindows)
 }
 
-// windowing is the window functions of one query, and the windows that they are over.
+// windowCollector collects the window function calls of one query and their window definitions.
 type windowing struct {
-	named   []ast.Window // of the WINDOW clause
+	named   []ast.Window // the definitions in the WINDOW clause
 	windows []window
 	calls   []windowCall
-	known   map[string]int // calls and windows by encoding
+	known   map[string]int // index into calls or windows, keyed by encoding
 }
 
-// window says which rows follow each other.
+// windowDef holds the bound PARTITION BY and ORDER BY of a window.
 type window struct {
 	partition []expr.Expr
 	order     []windowKey
 }
 
-// windowKey is a key of a window's ORDER BY.
+// windowSortKey is a key of a window's ORDER BY.
 type windowKey struct {
 	x                      expr.Expr
 	descending, nullsFirst bool
 }
 
-// windowCall is a function over one of the windows.
+// windowCall is a window function call with the index of its window.
 type windowCall struct {
 	window int
 	plan.WindowFunction
@@ -54,7 +54,7 @@ func windowError(n ast.Node, format string, args ...any) error {
 	return pgerror.New(pgerror.WindowingError, format, args...).At(n.Position())
 }
 
-// overWindow binds a call with an OVER clause: what stands for it is a column.
+// overWindow binds a call with an OVER clause and returns the placeholder column for its value.
 func (b *Binder) overWindow(e *ast.Call, p *Clause) (expr.Expr, error) {
 	switch {
 	case p.inside:
@@ -116,7 +116,8 @@ func (b *Binder) windowAggregate(e *ast.Call, args []expr.Expr, p *Clause) (*exp
 	return a, blame(err, e, e.Args)
 }
 
-// plainWindowCall refuses what is no window function, and what these do not take.
+// checkWindowCall validates a non-aggregate call with an OVER clause. It must call a window function and must not
+// use DISTINCT, ORDER BY or FILTER.
 func plainWindowCall(e *ast.Call, args []expr.Expr) error {
 	switch {
 	case !expr.IsWindowFunction(e.Name):
@@ -134,7 +135,7 @@ func plainWindowCall(e *ast.Call, args []expr.Expr) error {
 	return nil
 }
 
-// add returns the number of a call. Equal calls share one.
+// add registers a call and returns its index. Identical calls share an index.
 func (g *windowing) add(ctx context.Context, c windowCall) int {
 	key := string(c.append(ctx, []byte{1}))
 	i, ok := g.known[key]
@@ -153,7 +154,7 @@ func (g *windowing) know(key string, i int) {
 	g.known[key] = i
 }
 
-// append encodes a call, so that equal ones are found.
+// append appends an encoding of c to key. The encoding is used to detect identical calls.
 func (c *windowCall) append(ctx context.Context, key []byte) []byte {
 	key = append(key, byte(c.window), byte(c.window>>8), byte(c.Frame.Mode), byte(c.Frame.Start.Kind), byte(c.Frame.End.Kind), byte(c.Frame.Exclude))
 	key = expr.Append(expr.Append(key, c.Frame.Start.Offset), c.Frame.End.Offset)
@@ -179,7 +180,7 @@ func (b *Binder) window(w *ast.Window, call *windowCall, p *Clause) error {
 	return b.defineWindow(full, call, p)
 }
 
-// windowOf is a window with all that the one has which it names.
+// resolveNamedWindow returns w with the clauses that it inherits from a named window filled in.
 func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 	name := w.Base
 	if name == "" {
@@ -220,8 +221,7 @@ func windowOf(w *ast.Window, named []ast.Window) (*ast.Window, error) {
 	return nil, pgerror.New(pgerror.UndefinedObject, "window %q does not exist", name).At(w.Position())
 }
 
-// windowClause binds the windows of a WINDOW clause: also those that no function is over have
-// to be right.
+// windowClause binds the definitions in a WINDOW clause, so that errors are reported even for unused windows.
 func (b *Binder) windowClause(sel *selection, p *Clause) error {
 	named := sel.windows.named
 	for i := range named {
@@ -240,7 +240,7 @@ func (b *Binder) windowClause(sel *selection, p *Clause) error {
 	return nil
 }
 
-// defineWindow binds the order of rows that a window asks for, and the frame of a call.
+// defineWindow binds a window's PARTITION BY and ORDER BY, and the frame of call.
 func (b *Binder) defineWindow(w *ast.Window, call *windowCall, p *Clause) error {
 	g := p.windows
 	p = &Clause{Name: "window definitions", Scope: p.Scope, aggregates: p.aggregates}
@@ -339,7 +339,7 @@ func (b *Binder) frame(w *ast.Window, def *window, call *windowCall, p *Clause) 
 	return nil
 }
 
-// rangeOffset binds an offset of RANGE, which is added to the value that the window is ordered by.
+// rangeOffset binds the offset of a RANGE frame bound, which is added to or subtracted from the window's sort key.
 func (b *Binder) rangeOffset(e ast.Expr, k *windowKey, bound *plan.FrameBound, last bool, p *Clause) error {
 	column := k.x.Type()
 	x, err := b.Expr(e, &Clause{Name: "RANGE", Scope: p.Scope,
@@ -363,7 +363,8 @@ func (b *Binder) rangeOffset(e ast.Expr, k *windowKey, bound *plan.FrameBound, l
 	return At(err, e)
 }
 
-// rangeTypes says what type an offset has to be of, and in which type it is added to a column.
+// rangeTypes returns the type that a RANGE offset is coerced to, and the type in which it is added to the sort
+// column. ok is false if the combination is not supported.
 func rangeTypes(column, offset datum.Type) (as, value datum.Type, ok bool) {
 	column = column.WithMod(-1)
 	implicit := func(t datum.Type) bool { return offset == datum.Unknown || expr.CanCoerce(offset, t, expr.Implicit) }
@@ -384,7 +385,7 @@ func rangeTypes(column, offset datum.Type) (as, value datum.Type, ok bool) {
 	return column, column, false
 }
 
-// each calls f for every expression of the windows and of the functions over them.
+// each calls f for every expression in the window definitions and window function calls.
 func (g *windowing) each(f func(*expr.Expr) error) error {
 	for i := range g.windows {
 		w := &g.windows[i]
@@ -423,8 +424,8 @@ func (g *windowing) each(f func(*expr.Expr) error) error {
 	return nil
 }
 
-// behindWindows makes of a query whose expressions name window functions one over these: they are
-// computed over the rows of a query within it.
+// addWindowStage splits q if it calls window functions. An inner query produces their input, a logical.Windows node
+// computes them, and the returned outer query reads the results.
 func (sel *selection) behindWindows(q *logical.Select) *logical.Select {
 	if len(sel.windows.calls) == 0 {
 		return q
@@ -448,28 +449,31 @@ func (sel *selection) behindWindows(q *logical.Select) *logical.Select {
 	return outer
 }
 
-// halves divides a query behind its groups. The inner one has no output yet, the outer one no rows.
+// splitAfterGrouping splits q into an inner query, up to and including HAVING, and an outer query with the
+// remaining clauses. The caller must fill in the inner query's output and the outer query's FROM.
 func halves(q *logical.Select) (inner, outer *logical.Select) {
 	inner = &logical.Select{From: q.From, Where: q.Where, Grouped: q.Grouped, Groups: q.Groups, Aggregates: q.Aggregates, Sets: q.Sets, Having: q.Having}
 	return inner, &logical.Select{Output: q.Output, Distinct: q.Distinct, On: q.On, Order: q.Order, Limit: q.Limit}
 }
 
-// splitting divides a query into what is before its window functions, or set-returning ones, and what is behind them.
+// querySplitter splits a query into an inner query that runs before its window functions or set-returning
+// functions, and an outer query that runs after them.
 type splitting struct {
 	sel     *selection
 	inner   *logical.Select
-	columns map[int]int // places in the output of inner
-	end     int         // where the columns begin that are not of the inner query
+	columns map[int]int // maps a column number to its index in inner.Output
+	end     int         // column numbers from end upward do not come from inner
 }
 
-// some has the inner query return something.
+// ensureOutput adds a dummy column if the inner query has no output columns.
 func (s *splitting) some() {
 	if len(s.inner.Output) == 0 {
 		s.add(expr.NewBool(true), "")
 	}
 }
 
-// each calls f for all expressions of the outer query, which it copies.
+// each calls f for every expression of the outer query q. It copies q's slices first, so f may replace the
+// expressions.
 func (s *splitting) each(q *logical.Select, f func(*expr.Expr)) {
 	q.Output, q.On, q.Order = slices.Clone(q.Output), slices.Clone(q.On), slices.Clone(q.Order)
 	for i := range q.Output {
@@ -485,7 +489,7 @@ func (s *splitting) each(q *logical.Select, f func(*expr.Expr)) {
 	}
 }
 
-// gather has the inner query return the columns of an expression.
+// projectColumns adds the columns that x references to the inner query's output.
 func (s *splitting) gather(x *expr.Expr) {
 	_ = expr.WalkWithin(s.sel.aggregates.binder.Context, *x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Column); ok && c.Index < s.end {
@@ -502,7 +506,8 @@ func (s *splitting) add(x expr.Expr, name string) int {
 	return len(s.inner.Output) - 1
 }
 
-// Clause is where the inner query returns an expression.
+// outputIndex adds x to the inner query's output, unless it is a column that is already there, and returns its
+// index.
 func (s *splitting) place(x expr.Expr) int {
 	if c, ok := x.(*expr.Column); ok {
 		s.gather(&x)
@@ -513,13 +518,14 @@ func (s *splitting) place(x expr.Expr) int {
 
 func (s *splitting) over(x expr.Expr, index func(int) int) expr.Expr {
 	out, err := expr.MapColumnsWithin(s.sel.aggregates.binder.Context, x, index)
-	if err != nil { // it is no deeper than before: the statement has ended, and its next step fails
+	if err != nil { // only on cancellation, which the next check reports
 		return x
 	}
 	return out
 }
 
-// windows makes the windows that functions are over, and returns the place of each function's value.
+// windows adds a plan.Window to r for each window in use. It returns, for each call, the position of its value
+// among the window results.
 func (s *splitting) windows(r *logical.Windows) []int {
 	g := &s.sel.windows
 	values := make([]int, len(g.calls))
@@ -549,7 +555,7 @@ func (s *splitting) windows(r *logical.Windows) []int {
 	return values
 }
 
-// function is a call over the output of the inner query.
+// function returns call c rewritten to read the inner query's output.
 func (s *splitting) function(c *windowCall) plan.WindowFunction {
 	own := windowing{calls: []windowCall{*c}}
 	_ = own.each(func(x *expr.Expr) error {

@@ -9,35 +9,37 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// withQuery is a query of WITH that names can mean.
+// withQuery is a WITH query (a common table expression) that names in FROM can resolve to.
 type withQuery struct {
 	*logical.With
 	clause  *ast.CTE
-	columns *query // nil while it is not known which columns it has
-	// scope is that of its WITH, place its number there, and level that of the query with the WITH.
+	columns *query // nil until the query's columns are known
+	// scope is the WITH clause that defines the query, and index is its position in that clause. level is the
+	// nesting level of the statement that the clause belongs to.
 	scope *withScope
 	place int
 	level *level
-	begun bool // to be bound
-	// base is the first side of a UNION whose second side is being bound: that may refer to the query,
-	// which makes it recursive.
+	begun bool // binding has started
+	// base is the left operand of the query's UNION, set while the right operand is being bound. If the right
+	// operand references the query, the query is recursive.
 	base *selection
-	// misplaced is the error of any other reference to the query within itself.
+	// selfReferenceErr is the error for a self-reference anywhere other than in the recursive term.
 	misplaced error
-	// working says that the second side is bound and has referred to the query: the name means the
-	// rows that came last.
+	// inRecursiveTerm is true from the first self-reference until the recursive term is fully bound. During that
+	// time the query's name denotes the working table, which holds the rows of the previous iteration.
 	working bool
-	again   bool // it has
-	levels  int  // of its expressions; see Binder.nest
+	again   bool // the recursive term has already referenced the query
+	levels  int  // depth of its expressions; see Binder.checkNesting
 }
 
-// withScope holds the queries of one WITH clause that names can mean.
+// withScope holds the visible queries of one WITH clause.
 type withScope struct {
 	queries   map[string]*withQuery
-	around    *withScope // of the queries around; nil: none
+	around    *withScope // the enclosing WITH clause, or nil
 	recursive bool
-	binding   *withQuery // the one that is being bound; nil: none
-	// again, if not nil, is the query that is bound anew (see bindAgain). Without RECURSIVE it does not know those behind it.
+	binding   *withQuery // the query currently being bound, or nil
+	// rebound, if not nil, is the query that rebindCTE is binding again. Without RECURSIVE, the queries defined
+	// after it are not visible.
 	again *withQuery
 }
 
@@ -45,7 +47,7 @@ func newWithQuery(c *ast.CTE, scope *withScope, place int, l *level) *withQuery 
 	return &withQuery{With: &logical.With{Name: c.Name, Hint: c.Materialized}, clause: c, scope: scope, place: place, level: l}
 }
 
-// Find returns the query that a name means; nil where it means none.
+// find returns the visible WITH query with the given name, or nil if there is none.
 func (s *withScope) find(name string) *withQuery {
 	for ; s != nil; s = s.around {
 		switch q := s.queries[name]; {
@@ -59,10 +61,11 @@ func (s *withScope) find(name string) *withQuery {
 	return nil
 }
 
-// restoreWith ends what a WITH clause makes known.
+// restoreWith leaves the scope of a WITH clause by restoring the enclosing one.
 func (b *Binder) restoreWith(around *withScope) { b.with = around }
 
-// withClause binds WITH. Its queries stand at the level of the one that it belongs to.
+// withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
+// to.
 func (b *Binder) withClause(w *ast.With, l *level) error {
 	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), around: b.with, recursive: w.Recursive}
 	b.with = scope
@@ -73,7 +76,7 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 			return pgerror.New(pgerror.DuplicateAlias, "WITH query name %q specified more than once", c.Name).At(c.Position())
 		}
 		if names[c.Name], list[i] = true, newWithQuery(c, scope, i, l); w.Recursive {
-			scope.queries[c.Name] = list[i] // each can name all, and itself
+			scope.queries[c.Name] = list[i] // with RECURSIVE, every query can reference all of them
 		}
 	}
 	for _, q := range list {
@@ -85,7 +88,7 @@ func (b *Binder) withClause(w *ast.With, l *level) error {
 	return nil
 }
 
-// withMember binds a query or statement of WITH, unless one before it has named it.
+// bindCTE binds a WITH query, unless a forward reference has already caused it to be bound.
 func (b *Binder) withMember(q *withQuery) error {
 	if q.begun {
 		return nil
@@ -110,7 +113,7 @@ func changesData(c ast.CTE) bool {
 	return !reads
 }
 
-// withChange binds an INSERT, UPDATE or DELETE of WITH.
+// bindModifyingCTE binds an INSERT, UPDATE or DELETE in a WITH clause.
 func (b *Binder) withChange(q *withQuery) error {
 	c := q.clause
 	q.misplaced = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
@@ -146,8 +149,8 @@ func (b *Binder) withChange(q *withQuery) error {
 	return nil
 }
 
-// withOne binds one query of WITH. Each part of it is bound once: whether a query is recursive is known
-// when a reference to it is met.
+// bindSelectCTE binds a read-only WITH query in a single pass. The query is found to be recursive when a
+// self-reference is encountered.
 func (b *Binder) withOne(q *withQuery) error {
 	s, l, recursive := q.clause.Query.(*ast.Select), q.level, q.scope.recursive
 	if !recursive && (q.clause.Search != nil || q.clause.Cycle != nil) {
@@ -166,7 +169,8 @@ func (b *Binder) withOne(q *withQuery) error {
 	return q.named(bound)
 }
 
-// notRecursive says why a query cannot refer to itself; nil: its second side can.
+// recursionFormError returns the error to report if query s references itself. It returns nil if s has a form that
+// allows recursion.
 func notRecursive(c *ast.CTE, s *ast.Select) error {
 	if s.Op != ast.Union {
 		return pgerror.New(pgerror.InvalidRecursion,
@@ -183,7 +187,7 @@ func notRecursive(c *ast.CTE, s *ast.Select) error {
 	return nil
 }
 
-// Named gives the columns the names of the clause.
+// setColumns sets q's columns from the bound query and applies the column aliases of the WITH clause.
 func (q *withQuery) named(bound query) error {
 	if c := q.clause; len(c.Columns) > len(bound.columns) {
 		return pgerror.New(pgerror.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
@@ -196,7 +200,8 @@ func (q *withQuery) named(bound query) error {
 	return nil
 }
 
-// perhapsRecursive binds base UNION [ALL] step, which is recursive if the step refers to the query.
+// bindRecursiveUnion binds "base UNION [ALL] step" under WITH RECURSIVE. If step does not reference the query, the
+// result is an ordinary union.
 func (b *Binder) perhapsRecursive(q *withQuery, s *ast.Select, l *level) error {
 	if err := b.step(); err != nil {
 		return err
@@ -259,7 +264,8 @@ func (b *Binder) perhapsRecursive(q *withQuery, s *ast.Select, l *level) error {
 	return err
 }
 
-// recur makes a query recursive, whose second side refers to it.
+// markRecursive handles the first self-reference of q by fixing q's columns from the non-recursive term. It fails
+// if the reference is outside the recursive term.
 func (q *withQuery) recur() error {
 	if q.base == nil {
 		return q.misplaced
@@ -272,7 +278,8 @@ func (q *withQuery) recur() error {
 	return q.named(base)
 }
 
-// stepTypes are the types of a recursive query, which are those of its base.
+// recursiveColumnTypes returns the column types of a recursive query, which are those of its non-recursive term. It
+// fails if the recursive term would change them.
 func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
 	if len(base.columns) != len(step.items) {
 		return nil, pgerror.New(pgerror.SyntaxError, "each UNION query must have the same number of columns")
@@ -284,7 +291,7 @@ func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
 		if err != nil {
 			return nil, At(err, step.items[i].at)
 		}
-		if overall != t && !(t.IsPseudo() && overall.Is(t)) { // rows have one type, whatever their fields
+		if overall != t && !(t.IsPseudo() && overall.Is(t)) { // all record types match, whatever their fields
 			return nil, pgerror.New(pgerror.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall",
 				c.Name, i+1, t, overall).WithHint("Cast the output of the non-recursive term to the correct type.").At(start(base.at[i]))
 		}
@@ -293,7 +300,7 @@ func stepTypes(c *ast.CTE, base query, step *selection) ([]datum.Type, error) {
 	return types, nil
 }
 
-// fromWith binds a name in FROM that means a query of WITH; nil where it means none.
+// fromWith binds a name in FROM that refers to a WITH query. It returns nil if no WITH query has that name.
 func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	if e.Name.Schema != "" || e.Name.Catalog != "" {
 		return nil, nil
@@ -342,7 +349,7 @@ func (b *Binder) fromWith(f *source, e *ast.Table) (logical.Relation, error) {
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
-	for i := range marks.names(marks{q.clause}) { // they are not among those of the step's *
+	for i := range marks.names(marks{q.clause}) { // * in the recursive term omits SEARCH and CYCLE columns
 		r.columns[len(r.columns)-1-i].hidden = r.columns[len(r.columns)-1-i].hidden || q.working
 	}
 	for i := range r.columns {

@@ -1,12 +1,15 @@
 package bind
 
-// A query of WITH that knows an outer row has that row's values as parameters of the query that it belongs to. A
-// subquery that names it must have them as its own, or it would be taken for one that is the same for all rows.
+// A correlated WITH query receives the outer row's values as parameters of the query that the WITH clause belongs
+// to. A subquery that references the WITH query needs those values as its own parameters. Otherwise it would be
+// mistaken for an uncorrelated subquery.
 
-// maxBoundAgain bounds the expressions that are bound anew: they can double with each query of a short statement.
+// maxReboundExprs limits the expressions that rebindCTE binds. Their number can double with each WITH query, even
+// in a short statement.
 const maxBoundAgain = 1 << 15
 
-// bindAgain binds such a query anew where a subquery names it. Names mean what they do where it was written.
+// rebindCTE binds a copy of the correlated WITH query q inside the subquery that references it. Names in q still
+// resolve as they do at its definition.
 func (b *Binder) bindAgain(q *withQuery, f *source) (*withQuery, error) {
 	written := (&Scope{level: q.level}).outer()
 	for s := f.scope.outer(); s != nil && s != written; s = s.outer() {

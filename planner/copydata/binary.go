@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// bytes takes the next n bytes; nil where the data ends before.
+// bytes consumes and returns the next n bytes. It returns nil if fewer than n bytes remain.
 func (r *Reader) bytes(ctx context.Context, n int) ([]byte, error) {
 	if n == 0 {
 		return []byte{}, nil
@@ -25,7 +25,7 @@ func badFormat(format string, args ...any) error {
 	return pgerror.New(pgerror.BadCopyFileFormat, format, args...)
 }
 
-// startBinary reads what stands before the rows.
+// startBinary reads the header of the binary format.
 func (r *Reader) startBinary(ctx context.Context) error {
 	b, err := r.bytes(ctx, len(binarySignature))
 	if err != nil {

@@ -1,38 +1,39 @@
-// Package copydata reads and writes the data of COPY in PostgreSQL's formats: text, csv and binary.
+// Package copydata reads and writes COPY data in PostgreSQL's text, CSV and binary formats.
 //
-//	r := copydata.Reader{Options: options, Columns: columns, Format: format, Read: more}
+//	r := copydata.Reader{Options: options, Columns: columns, Format: format, More: more}
 //	row, ok, err := r.Next(ctx)
 //
-// A Reader looks at each byte a fixed number of times, however the data is cut into pieces, and keeps
-// the line that it reads, and nothing else.
+// A Reader runs in linear time, regardless of how the input is split into chunks. It buffers only the line that it
+// is reading.
 package copydata
 
 import "github.com/ssmr/ssmr/internal/datum"
 
-// Options are those of COPY, complete and checked.
+// Options holds the validated options of a COPY statement, with defaults filled in.
 type Options struct {
 	CSV, Binary bool
 	Delimiter   byte
 	Null        string
 	Header      Header
-	Encoding    *Encoding // of text and csv; nil: UTF-8
-	// Quote and Escape are those of csv.
+	Encoding    *Encoding // encoding of the text and CSV formats; nil means UTF-8
+	// Quote and Escape apply only to the CSV format.
 	Quote, Escape byte
-	// ForceQuote, ForceNotNull and ForceNull say for each column whether it is named there; nil: none is.
+	// ForceQuote, ForceNotNull and ForceNull have one element per column, which is true if the option names the
+	// column. A nil slice means that the option names no columns.
 	ForceQuote, ForceNotNull, ForceNull []bool
 }
 
-// Header says whether the first line has the names of the columns.
+// Header specifies whether the first line contains the column names.
 type Header uint8
 
-// The kinds of headers.
+// Values of the HEADER option.
 const (
 	NoHeader Header = iota
 	HasHeader
-	MatchHeader // the names are compared
+	MatchHeader // the header must match the column names
 )
 
-// Column is a column of the data.
+// Column describes a column of the COPY data.
 type Column struct {
 	Name string
 	Type datum.Type
@@ -40,5 +41,5 @@ type Column struct {
 
 func forced(list []bool, column int) bool { return list != nil && list[column] }
 
-// binarySignature begins the binary format. Flags, and the length of an extension, follow.
+// binarySignature starts the binary format. It is followed by the flags and the length of the header extension.
 const binarySignature = "PGCOPY\n\xff\r\n\x00"

@@ -9,13 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Encoding is an encoding of text and csv that has one byte for each character, and ASCII's for those of ASCII.
+// Encoding is a single-byte, ASCII-compatible character encoding for the text and CSV formats.
 type Encoding struct {
-	name  string // PostgreSQL's
+	name  string // name in PostgreSQL
 	chars *charmap.Charmap
 }
 
-// encodings has them by PostgreSQL's name, and by the standard's.
+// encodings lists the supported encodings, with PostgreSQL's name and the standard name as an alias.
 var encodings = []struct {
 	Encoding
 	alias string
@@ -35,7 +35,8 @@ var encodings = []struct {
 	{Encoding{"WIN1258", charmap.Windows1258}, "WINDOWS1258"}, {Encoding{"KOI8R", charmap.KOI8R}, "KOI8"},
 }
 
-// EncodingNamed finds an encoding, whatever case and dashes its name has; nil is UTF-8. 0A000: it is none of these.
+// EncodingNamed looks up an encoding by name, ignoring case, dashes and underscores. It returns nil for UTF-8, and
+// error 0A000 for an unsupported encoding.
 func EncodingNamed(name string) (*Encoding, *pgerror.Error) {
 	bare := strings.ToUpper(strings.NewReplacer("-", "", "_", "").Replace(name))
 	if bare == "UTF8" || bare == "UNICODE" || bare == "SQLASCII" {
@@ -46,10 +47,10 @@ func EncodingNamed(name string) (*Encoding, *pgerror.Error) {
 			return &e.Encoding, nil
 		}
 	}
-	return nil, pgerror.NotSupported("COPY in encoding %q", name).WithHint("There are UTF8, and encodings of single bytes such as LATIN1 and WIN1252.")
+	return nil, pgerror.NotSupported("COPY in encoding %q", name).WithHint("The supported encodings are UTF8 and single-byte encodings such as LATIN1 and WIN1252.")
 }
 
-// appendDecoded appends data as UTF-8, which takes up to three times as many bytes.
+// appendDecoded converts data to UTF-8 and appends it to dst. The result can be up to three times as long as data.
 func (e *Encoding) appendDecoded(dst, data []byte) ([]byte, error) {
 	for _, b := range data {
 		r := e.chars.DecodeByte(b)
@@ -61,7 +62,7 @@ func (e *Encoding) appendDecoded(dst, data []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// encode converts what a line has of UTF-8 from an offset on, in its place.
+// encode converts line[from:] in place from UTF-8 to the Writer's encoding.
 func (w *Writer) encode(line []byte, from int) []byte {
 	if w.Encoding == nil {
 		return line

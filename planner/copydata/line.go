@@ -7,13 +7,14 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// nextLine finds the next line: false at the end of the data. The first one says how lines end.
+// nextLine reads the next line and reports false at the end of the data. The first line determines the line
+// terminator.
 func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 	if r.done {
 		return false, nil
 	}
 	r.lines++
-	inside, escaped := false, false // of quotes
+	inside, escaped := false, false // CSV quoting state
 	for i := 0; ; i++ {
 		if !r.CSV {
 			i += r.plain(i)
@@ -73,16 +74,17 @@ func (r *Reader) nextLine(ctx context.Context) (bool, error) {
 				}
 			}
 			if ok && !r.CSV {
-				i++ // a line goes on behind an escaped end
+				i++ // skip the escaped byte, which may be a newline
 			}
 		}
 	}
 }
 
-// plainBytes bounds how far plain looks: it is called for each escape.
+// maxPlainLookahead limits how far plainPrefixLen scans, because it is called again after every escape.
 const plainBytes = 256
 
-// plain is how many bytes from i on, of the next ones at hand, neither end a line of text nor escape anything.
+// plainPrefixLen returns the number of buffered bytes from offset i that are neither line terminators nor
+// backslashes.
 func (r *Reader) plain(i int) int {
 	rest := r.buf[min(r.at+i, len(r.buf)):]
 	rest = rest[:min(len(rest), plainBytes)]
@@ -94,7 +96,8 @@ func (r *Reader) plain(i int) int {
 	return len(rest)
 }
 
-// peek looks at a byte of the line; false behind the end of the data.
+// peek returns the byte at offset i of the current line, and reads more input if necessary. It reports false if the
+// data ends first.
 func (r *Reader) peek(ctx context.Context, i int) (byte, bool, error) {
 	for r.at+i >= len(r.buf) {
 		if ok, err := r.fill(ctx); !ok {
@@ -104,13 +107,14 @@ func (r *Reader) peek(ctx context.Context, i int) (byte, bool, error) {
 	return r.buf[r.at+i], true, nil
 }
 
-// take makes the next bytes the line in hand, and passes its end.
+// takeLine makes the next length bytes the current line, and skips the end bytes of its terminator.
 func (r *Reader) take(length, end int) {
 	r.line = r.buf[r.at : r.at+length : r.at+length]
 	r.at += length + end
 }
 
-// lineEnd is how long the end of the line is that c at i begins. All lines have to end alike.
+// lineEnd returns the length of the line terminator that starts with c at offset i. It fails if the terminator
+// differs from that of earlier lines.
 func (r *Reader) lineEnd(ctx context.Context, i int, c byte) (int, error) {
 	end := string(c)
 	if c == '\r' && r.eol != "\r" {
@@ -140,8 +144,8 @@ func (r *Reader) lineEnd(ctx context.Context, i int, c byte) (int, error) {
 		WithHint("Use \"\\%s\" to represent %s.", letter, name)
 }
 
-// endMarker reports whether the line ends at i, behind \. : that is the end of the data. In csv it is
-// data otherwise.
+// endMarker is called after \. and reports whether the line ends at offset i, which makes it the end-of-data
+// marker. If the line continues, that is ordinary data in CSV format and an error in text format.
 func (r *Reader) endMarker(ctx context.Context, i int) (bool, error) {
 	c, ok, err := r.peek(ctx, i)
 	if err != nil || !ok || c == '\n' || c == '\r' {
@@ -153,7 +157,7 @@ func (r *Reader) endMarker(ctx context.Context, i int) (bool, error) {
 	return false, pgerror.New(pgerror.BadCopyFileFormat, "end-of-copy marker corrupt")
 }
 
-// finish ignores what follows the marker of the end, before which the line has so many bytes.
+// finish discards all input after the end-of-data marker. The length bytes before the marker become the last line.
 func (r *Reader) finish(ctx context.Context, length int) (bool, error) {
 	r.done = true
 	line := append([]byte(nil), r.buf[r.at:r.at+length]...)

@@ -20,33 +20,33 @@ type Reader struct {
 	*Options
 	Columns []Column
 	Format  *datum.Format
-	// More returns the next piece of the data, and io.EOF behind the last.
+	// More returns the next chunk of input, or io.EOF after the last chunk.
 	More func(ctx context.Context) ([]byte, error)
-	// Reserve asks for the memory of a long line; nil: there is enough.
+	// Reserve reserves memory for a long line. If it is nil, memory is not limited.
 	Reserve func(ctx context.Context, bytes int64) error
 
-	buf      []byte // what was read and is not done with
-	at       int    // of buf, where the next line begins
+	buf      []byte // input that has not been fully consumed
+	at       int    // offset in buf at which the next line starts
 	reserved int64
 	ended    bool // More has returned io.EOF
-	done     bool // the marker of the end was read
+	done     bool // the end of the data has been reached
 	eol      string
 
 	lines   int64
-	line    []byte // in hand; nil: none
-	column  string // in hand
-	value   string // of column
+	line    []byte // the current line; nil if there is none
+	column  string // name of the column being parsed, for error context
+	value   string // text of the column being parsed
 	isNull  bool
-	started bool // the header was read
+	started bool // the header has been read
 	row     []datum.Datum
-	field   []byte // without escapes
-	steps   int    // see step
+	field   []byte // the current field, with escapes decoded
+	steps   int    // counter for checkCanceled
 }
 
-// lookBytes is how many bytes of a long line are read or written between two looks whether it is still wanted.
+// cancelCheckBytes is the number of bytes of a long line that are read or written between checks for cancellation.
 const lookBytes = 32 << 10
 
-// step counts a byte that is looked at, and fails soon after ctx has ended.
+// checkCanceled counts one scanned byte. Every cancelCheckBytes bytes, it fails if ctx is done.
 func (r *Reader) step(ctx context.Context) error {
 	if r.steps++; r.steps%lookBytes != 0 {
 		return nil
@@ -54,10 +54,10 @@ func (r *Reader) step(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// keptLine is how long a line can be that no memory is asked for.
+// maxUnreservedLine is the maximum length of a line that is buffered without reserving memory.
 const keptLine = 64 << 10
 
-// fill reads more; false at the end of the data.
+// fill appends more input to the buffer. It reports false at the end of the data.
 func (r *Reader) fill(ctx context.Context) (bool, error) {
 	if r.ended {
 		return false, nil
@@ -78,7 +78,7 @@ func (r *Reader) fill(ctx context.Context) (bool, error) {
 	if decodes {
 		size *= 3
 	}
-	// The buffer grows to twice its size, and values are made of it.
+	// The factor 4 allows for the buffer doubling in size and for the values that are parsed from it.
 	if need := 4 * int64(len(r.buf)+size); need > 4*keptLine && need > r.reserved && r.Reserve != nil {
 		if err := r.Reserve(ctx, 2*need-r.reserved); err != nil {
 			return false, err
@@ -97,7 +97,7 @@ func (r *Reader) fill(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// Next returns the next row, which is valid until the next call; false at the end.
+// Next returns the next row, or false at the end of the data. The row is valid until the next call.
 func (r *Reader) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.row == nil {
 		r.row = make([]datum.Datum, len(r.Columns))
@@ -149,7 +149,7 @@ func errExtraData() error {
 	return pgerror.New(pgerror.BadCopyFileFormat, "extra data after last expected column")
 }
 
-// matchHeader compares the names of the header with those of the columns.
+// matchHeader checks that the names in the header line match the column names.
 func (r *Reader) matchHeader(ctx context.Context) error {
 	n := 0
 	err := r.fields(ctx, func(i int, name string, null bool) error {
@@ -172,10 +172,11 @@ func (r *Reader) matchHeader(ctx context.Context) error {
 	return err
 }
 
-// sharedLine is how long a line without escapes can be whose fields share their memory.
+// maxSharedLine is the maximum length of a line without escapes whose fields share a single string allocation.
 const sharedLine = 1 << 10
 
-// fields cuts the line in hand into its fields. Missing ones are an error, but for a header.
+// fields splits the current line into fields and calls use for each. Missing fields are an error, except in the
+// header line.
 func (r *Reader) fields(ctx context.Context, use func(i int, value string, null bool) error) error {
 	header := r.lines == 1 && r.Header != NoHeader
 	if len(r.Columns) == 0 && len(r.line) == 0 {
@@ -219,7 +220,8 @@ func (r *Reader) fields(ctx context.Context, use func(i int, value string, null 
 	return nil
 }
 
-// textField reads a field of text: raw is how it was written, r.field what it means.
+// textField parses one field in text format. It returns the field as written in raw, and stores the decoded value
+// in r.field.
 func (r *Reader) textField(ctx context.Context, line []byte) (raw, rest []byte, more bool, err error) {
 	if raw, rest, more = bytes.Cut(line, []byte{r.Delimiter}); bytes.IndexByte(raw, '\\') < 0 {
 		r.field = append(r.field[:0], raw...)
@@ -245,7 +247,8 @@ func (r *Reader) textField(ctx context.Context, line []byte) (raw, rest []byte, 
 	return line, nil, false, nil
 }
 
-// unescape reads what follows a backslash at i, and returns the place of its last byte.
+// unescape decodes the escape sequence at offset i, just after a backslash. It returns the decoded byte and the
+// offset of the sequence's last byte.
 func unescape(line []byte, i int) (byte, int) {
 	switch c := line[i]; c {
 	case 'b':
@@ -298,7 +301,7 @@ func hexDigit(c byte) (byte, bool) {
 	return 0, false
 }
 
-// csvField reads a field of csv; quoted says that a part of it was in quotes.
+// csvField parses one field in CSV format. quoted reports whether any part of the field was in quotes.
 func (r *Reader) csvField(ctx context.Context, line []byte) (raw, rest []byte, quoted, more bool, err error) {
 	r.field = r.field[:0]
 	inside := false
@@ -328,7 +331,7 @@ func (r *Reader) csvField(ctx context.Context, line []byte) (raw, rest []byte, q
 	return line, nil, quoted, false, err
 }
 
-// maxShown is how many bytes of the data an error shows.
+// maxShown is the maximum number of bytes of input that an error message quotes.
 const maxShown = 100
 
 func shown(s string) string {
@@ -342,14 +345,14 @@ func shown(s string) string {
 	return s[:end] + "..."
 }
 
-// Row is the row that was read last.
+// Row returns the most recently read row.
 func (r *Reader) Row() []datum.Datum { return r.row }
 
-// Choose has an error be about a column of the row that was read last.
+// SetErrorColumn makes ErrorContext refer to the given column of the most recently read row.
 func (r *Reader) Choose(column int) {
 	r.column = r.Columns[column].Name
 	if !r.Binary {
-		_ = r.fields(context.Background(), func(i int, value string, null bool) error { // it was read without an error before
+		_ = r.fields(context.Background(), func(i int, value string, null bool) error { // cannot fail, because the line was already parsed once
 			if i == column {
 				r.value, r.isNull = value, null
 			}
@@ -358,15 +361,16 @@ func (r *Reader) Choose(column int) {
 	}
 }
 
-// Line says which line of the data of a table is in hand, as the context of an error.
+// LineContext returns an error context that names the table and the current line number.
 func (r *Reader) Line(table string) string {
-	if r.done && r.line == nil { // all rows were read, and are written together
+	if r.done && r.line == nil { // all rows have been read, so no single line is at fault
 		return "COPY " + table
 	}
 	return fmt.Sprintf("COPY %s, line %d", table, r.lines)
 }
 
-// Where is Line with what is in hand of it.
+// ErrorContext is like LineContext, but also includes the current column and its value, or else the text of the
+// line.
 func (r *Reader) Where(table string) string {
 	where := r.Line(table)
 	switch {

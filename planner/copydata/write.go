@@ -7,24 +7,25 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Writer makes the data of COPY TO.
+// Writer encodes the output of COPY TO.
 type Writer struct {
 	*Options
 	Columns []Column
 	Format  *datum.Format
-	// Meter, which may be nil, is told of long values. Once it refuses, rows are incomplete.
+	// Meter, if not nil, is charged for long values. After it has returned an error, rows are incomplete.
 	Meter datum.Meter
-	// Fail is told of a character that the Encoding does not have. The line is incomplete then.
+	// Fail is called if a character cannot be represented in the Encoding. The line is then incomplete.
 	Fail  func(error)
 	value []byte
 }
 
-// refused tells the Meter of every lookBytes-th byte of a field.
+// interrupted charges the Meter once every cancelCheckBytes bytes of a field, and reports whether the Meter
+// returned an error.
 func (w *Writer) refused(offset int) bool {
 	return offset%lookBytes == lookBytes-1 && datum.Spent(w.Meter, lookBytes) != nil
 }
 
-// AppendStart appends what stands before the rows.
+// AppendStart appends the binary header or the header line, if there is one.
 func (w *Writer) AppendStart(b []byte) []byte {
 	switch {
 	case w.Binary:
@@ -42,7 +43,7 @@ func (w *Writer) AppendStart(b []byte) []byte {
 	return append(w.encode(b, line), '\n')
 }
 
-// AppendEnd appends what stands behind the rows.
+// AppendEnd appends the trailer, which only the binary format has.
 func (w *Writer) AppendEnd(b []byte) []byte {
 	if w.Binary {
 		return append(b, 0xff, 0xff)
@@ -100,7 +101,7 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 	if w.CSV {
 		return w.appendCSV(b, s, quote)
 	}
-	from := 0 // of what stays as it is
+	from := 0 // start of the pending bytes that need no escaping
 	for i := 0; i < len(s) && !w.refused(i); i++ {
 		c := s[i]
 		if c > '\r' && c != '\\' && c != w.Delimiter {
@@ -119,19 +120,19 @@ func (w *Writer) appendField(b []byte, s string, quote bool) []byte {
 	return append(b, s[from:]...)
 }
 
-// plainNumber reports whether a value is known to be written as digits and a sign, none of which is the delimiter.
+// plainNumber reports whether a value is known to be an integer whose digits and sign cannot contain the delimiter.
 func (w *Writer) plainNumber(v *datum.Datum, column int) bool {
 	return w.Delimiter == '\t' && v.Kind() == datum.KindInt && !w.Columns[column].Type.IsOIDAlias()
 }
 
-// escapes reports whether a field of the text format may have characters that are not written as they are. It looks at
-// eight at a time.
+// needsEscaping reports whether a field in text format may contain characters that must be escaped. It checks eight
+// bytes at a time.
 func (w *Writer) escapes(field []byte) bool {
 	const ones, highest = 0x0101010101010101, 0x8080808080808080
 	backslashes, delimiters := uint64(ones*'\\'), ones*uint64(w.Delimiter)
 	for ; len(field) >= 8; field = field[8:] {
 		x := binary.LittleEndian.Uint64(field)
-		y, z := x^backslashes, x^delimiters // 0 where they are
+		y, z := x^backslashes, x^delimiters // a byte is 0 if it is a backslash (y) or the delimiter (z)
 		if ((x-ones*('\r'+1))&^x|(y-ones)&^y|(z-ones)&^z)&highest != 0 {
 			return true
 		}
@@ -144,7 +145,7 @@ func (w *Writer) escapes(field []byte) bool {
 	return false
 }
 
-// escapeLetter is how text writes a control character; 0: as it is.
+// escapeLetter returns the letter that escapes a control character in text format, or 0 if there is none.
 func escapeLetter(c byte) byte {
 	switch c {
 	case '\b':
@@ -163,7 +164,7 @@ func escapeLetter(c byte) byte {
 	return 0
 }
 
-// appendCSV quotes what would be read as something else.
+// appendCSV appends a CSV field. It quotes the field if quote is true or if the field would otherwise be misread.
 func (w *Writer) appendCSV(b []byte, s string, quote bool) []byte {
 	special := string([]byte{w.Delimiter, w.Quote, '\r', '\n'})
 	if !quote && s != w.Null && !strings.ContainsAny(s, special) && (len(w.Columns) > 1 || s != `\.`) {

@@ -15,13 +15,14 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// Names writes names as a session has to.
+// Names formats object names, qualified as the session's search path requires.
 type Names interface {
 	catalog.Namer
 	datum.Names
 }
 
-// View returns the query of a view, without a semicolon; false where it has something that cannot be written here, or ctx has ended.
+// View returns the text of a view's query, without a semicolon. It reports false if the query contains a construct
+// that this package cannot format, or if ctx is done.
 func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) (string, bool) {
 	var columns []string
 	for i := range view.Columns {
@@ -47,10 +48,12 @@ func View(ctx context.Context, view *catalog.Table, c bind.Config, names Names) 
 	return text, err == nil && withoutTextCasts.Replace(again) == withoutTextCasts.Replace(text) && slices.Equal(got, want)
 }
 
-// withoutTextCasts drops the casts that change their places when a list of varchars is read again, in PostgreSQL too.
+// withoutTextCasts removes text casts before the round-trip comparison. They move when a list of varchar values is
+// parsed again, as they do in PostgreSQL.
 var withoutTextCasts = strings.NewReplacer("::character varying", "", "::text[]", "", "::text", "")
 
-// lineBreak stands for a new line while a text is put together: blanks before it are dropped in the end. No literal has it.
+// lineBreak is a placeholder for a newline while the text is being built. Spaces before it are removed at the end.
+// A literal cannot contain it.
 const lineBreak = "\x00"
 
 var lineBreaks = regexp.MustCompile(" *" + lineBreak)
@@ -61,20 +64,21 @@ func write(m *bind.Meanings, columns []string, names Names) (string, error) {
 	return lineBreaks.ReplaceAllString(text, "\n"), w.err
 }
 
-var errUnknown = errors.New("deparse: the query has something that is not written here")
+var errUnknown = errors.New("deparse: query contains an unsupported construct")
 
-// maxBytes bounds the texts that are put together: those of inner parts are copied for each outer one.
+// maxBytes limits the total size of all intermediate strings. The text of an inner part is copied once for each
+// enclosing part.
 const maxBytes = 8 << 20
 
-// writer writes one query. After an error its texts mean nothing.
+// queryWriter formats one query. Once err is set, the strings that it returns are meaningless.
 type writer struct {
 	m              *bind.Meanings
 	names          Names
 	indent         int
-	aliases        map[ast.TableExpr]string // what the items of FROM are called
-	taken          []string                 // aliases of the query at hand, and of those around it
-	unnamed        *ast.Select              // the query within an expression at hand, or behind a UNION: nobody sees the names of its columns
-	columns, parts int                      // counts of the names of columns that were written, and of all parts of expressions
+	aliases        map[ast.TableExpr]string // the alias assigned to each FROM item
+	taken          []string                 // aliases of the current query and the enclosing queries
+	unnamed        *ast.Select              // the current subquery or right side of a set operation, whose column names are not visible
+	columns, parts int                      // numbers of column references and verbatim parts written so far
 	bytes          int
 	err            error
 }
@@ -86,7 +90,7 @@ func (w *writer) fail(err error) string {
 	return ""
 }
 
-// counted returns a text, unless all together have become too long.
+// limitSize counts text toward maxBytes and returns it. It fails if the limit is exceeded.
 func (w *writer) counted(text string) string {
 	if w.bytes += len(text); w.bytes > maxBytes {
 		return w.fail(errUnknown)
@@ -94,14 +98,15 @@ func (w *writer) counted(text string) string {
 	return text
 }
 
-// Indentations: of a query, and of an item of a list or a branch. From deepIndent on lines move to the right more slowly, and come around.
+// queryIndent indents a query, and itemIndent indents a list item or a CASE branch. Beyond deepIndent, indentation
+// grows more slowly and wraps around.
 const (
 	queryIndent = 8
 	itemIndent  = 4
 	deepIndent  = 40
 )
 
-// line begins a line, more to the right than the indentation at hand.
+// line starts a new line with the current indentation plus more spaces.
 func (w *writer) line(more int) string {
 	n := max(w.indent, 0)
 	if n >= deepIndent {
@@ -110,14 +115,14 @@ func (w *writer) line(more int) string {
 	return lineBreak + strings.Repeat(" ", n+more)
 }
 
-// clause begins a line of the query at hand with a text.
+// clause starts a new line at the indentation of the current query's clauses, followed by text.
 func (w *writer) clause(more int, text string) string {
 	w.indent -= queryIndent
 	defer func() { w.indent += queryIndent }()
 	return w.line(more) + text
 }
 
-// list puts the items of a select list or of FROM on a line each.
+// list joins the items of a select list or FROM clause, one per line.
 func (w *writer) list(items []string) string {
 	for i := 1; i < len(items); i++ {
 		if !strings.HasPrefix(items[i], lineBreak) {
@@ -127,7 +132,7 @@ func (w *writer) list(items []string) string {
 	return strings.Join(items, ",")
 }
 
-// each writes the elements of a list, with commas.
+// joinFormatted formats each element of a list and joins the results with commas.
 func each[T any](list []T, write func(T) string) string {
 	texts := make([]string, len(list))
 	for i, x := range list {
@@ -143,7 +148,7 @@ func when(holds bool, text string) string {
 	return ""
 }
 
-// query writes a query whose columns have some names; nil: their own.
+// query formats a query with the given output column names. If columns is nil, it uses the query's own names.
 func (w *writer) query(s *ast.Select, columns []string) string {
 	defer func(indent int, taken []string) { w.indent, w.taken = indent, taken }(w.indent, slices.Clip(w.taken))
 	names, types := w.m.Output(s)
@@ -207,7 +212,7 @@ func (w *writer) with(with *ast.With) string {
 
 func quoted(name ast.Ident) string { return expr.QuoteIdent(name.Name) }
 
-// combined writes UNION, INTERSECT and EXCEPT.
+// setOperation formats UNION, INTERSECT and EXCEPT.
 func (w *writer) combined(s *ast.Select, columns []string) string {
 	side := func(q *ast.Select, chained bool) string {
 		defer func(around *ast.Select) { w.unnamed = around }(w.unnamed)
@@ -240,11 +245,12 @@ func (w *writer) combined(s *ast.Select, columns []string) string {
 	return w.counted(left + [...]string{"", "UNION ", "INTERSECT ", "EXCEPT "}[s.Op] + when(s.All, "ALL ") + right)
 }
 
-// output is the select list of a query, or the arguments of an aggregate, for the clauses that name them.
+// selectList holds the output columns of a query, or the arguments of an aggregate, for clauses such as ORDER BY
+// that refer to them.
 type output struct {
-	casts map[string]string // arguments with their casts, by their texts without
+	casts map[string]string // maps the text of an aggregate argument to its text with casts
 	names []string
-	items []func() (text string, name bool) // nil where the columns are those of other queries; name: it is a column's
+	items []func() (text string, name bool) // formats each column and reports whether it is a plain column name; nil for set operations and VALUES
 }
 
 func (w *writer) plain(s *ast.Select, out *output, columns []string, types []datum.Type) string {
@@ -297,7 +303,8 @@ func (w *writer) plain(s *ast.Select, out *output, columns []string, types []dat
 	return text
 }
 
-// key writes what is grouped or sorted by, which may name a column of the output. out is nil where it cannot.
+// key formats a grouping or sort key, which may refer to an output column. out is nil if the key cannot refer to
+// output columns.
 func (w *writer) key(e ast.Expr, out *output) string {
 	at := -1
 	if l, ok := e.(*ast.Literal); ok && l.Kind == ast.Integer && out != nil && out.casts == nil {

@@ -1,10 +1,13 @@
-// Package deparse writes the query of a view anew, as PostgreSQL 15's pg_get_viewdef does for people: with the names that things have
-// now, each column behind its table, the casts that nobody wrote, and its way to break lines.
+// Package deparse reconstructs the SQL text of a view's query in the pretty-printed format of PostgreSQL 15's
+// pg_get_viewdef. The text uses the current names of objects, qualifies each column with its table, shows implicit
+// casts, and breaks lines as PostgreSQL does.
 //
 //	text, ok := deparse.View(ctx, view, config, names)
 //
-// Clauses, names and whatever has lines of its own are written here, from the syntax tree and what package bind says of it. All
-// other expressions are bound once more, with those parts as ready texts in them, and written as expr.Definition writes them.
+// This package formats clauses, names and multi-line constructs itself, from the syntax tree and the annotations of
+// package bind. Other expressions are bound again, with the already formatted parts embedded as verbatim text, and
+// are formatted as by expr.Definition.
 //
-// A text is given out only if it can be bound, has the view's types, and is written in the same way once more.
+// The text is returned only if it survives a round trip: it must bind, have the view's column types, and deparse to
+// the same text.
 package deparse

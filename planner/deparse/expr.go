@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// bound binds an expression with the parts in it that are written here.
+// rebind binds an expression again, replacing the parts that this package formats with verbatim text.
 func (w *writer) bound(e ast.Expr) expr.Expr {
 	x, err := w.m.Again(e, w.part)
 	if err != nil {
@@ -27,12 +27,12 @@ func (w *writer) text(x expr.Expr, err error) string {
 
 func (w *writer) value(e ast.Expr) string { return w.text(w.bound(e), nil) }
 
-// converted writes an expression with its cast to a type.
+// converted formats an expression with its implicit cast to a type.
 func (w *writer) converted(e ast.Expr, to datum.Type) string {
 	return w.text(expr.Coerce(w.bound(e), to.WithMod(-1), expr.Implicit))
 }
 
-// item writes an output column. A literal says which type it has got.
+// item formats an output column. An untyped literal is shown with a cast to its inferred type.
 func (w *writer) item(e ast.Expr, of datum.Type) string {
 	x := w.bound(e)
 	if x.Type() == datum.Unknown {
@@ -43,7 +43,8 @@ func (w *writer) item(e ast.Expr, of datum.Type) string {
 
 func (w *writer) condition(e ast.Expr) string { return w.text(expr.CoerceBool(w.bound(e), "")) }
 
-// part is what stands for a part of an expression that is written here; nil for others.
+// verbatimPart formats a subexpression and returns a verbatim node with its text. It returns nil for subexpressions
+// that package expr formats.
 func (w *writer) part(e ast.Expr) (expr.Expr, error) {
 	was := w.m.Bound[e]
 	if was == nil || w.err != nil {
@@ -63,7 +64,7 @@ func (w *writer) part(e ast.Expr) (expr.Expr, error) {
 	case *ast.Grouping:
 		text = "GROUPING(" + each(e.Args, w.value) + ")"
 	case *ast.Call:
-		if _, computed := was.(*expr.Column); !computed { // by a stage of its own
+		if _, computed := was.(*expr.Column); !computed { // only calls that a separate plan stage computes are formatted here
 			return nil, nil
 		}
 		text = w.call(e)
@@ -94,7 +95,7 @@ func (w *writer) part(e ast.Expr) (expr.Expr, error) {
 	return x, w.err
 }
 
-// inner writes a query within an expression.
+// subquery formats a subquery within an expression.
 func (w *writer) inner(s *ast.Select) string {
 	around := w.unnamed
 	defer func() { w.unnamed = around }()
@@ -102,7 +103,7 @@ func (w *writer) inner(s *ast.Select) string {
 	return "(" + w.query(s, nil) + ")"
 }
 
-// compared writes the comparison of a value, or a row, with the rows of a query.
+// subqueryComparison formats an IN, ANY or ALL comparison of a value or row with a subquery.
 func (w *writer) compared(e ast.Expr, op string, all bool, s *ast.Select) string {
 	var left string
 	_, types := w.m.Output(s)
@@ -140,7 +141,7 @@ func needsParentheses(e ast.Expr) bool {
 	return true
 }
 
-// branches writes CASE.
+// caseExpr formats a CASE expression.
 func (w *writer) branches(e *ast.Case, of datum.Type) string {
 	text := w.line(0) + "CASE"
 	w.indent += itemIndent
@@ -163,7 +164,8 @@ func (w *writer) branches(e *ast.Case, of datum.Type) string {
 	return text + w.line(0) + "END"
 }
 
-// branch writes the condition of a branch, or what it compares an operand with.
+// whenClause formats the condition of a WHEN clause or, if the CASE has an operand, the value that the operand is
+// compared with.
 func (w *writer) branch(operand expr.Expr, e ast.Expr) string {
 	if operand == nil {
 		return w.condition(e)
@@ -176,7 +178,7 @@ func (w *writer) branch(operand expr.Expr, e ast.Expr) string {
 	return w.text(value, nil)
 }
 
-// call writes that of an aggregate, a window function, or one that returns rows.
+// call formats a call of an aggregate, a window function or a set-returning function.
 func (w *writer) call(e *ast.Call) string {
 	if e.ArgNames != nil || e.Variadic || e.Special {
 		return w.fail(errUnknown)
@@ -225,7 +227,7 @@ func (w *writer) window(x *ast.Window) string {
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
-// end writes one of a frame.
+// frameBound formats the start or end of a window frame.
 func (w *writer) end(b ast.Bound) string {
 	words := [...]string{"UNBOUNDED PRECEDING", " PRECEDING", "CURRENT ROW", " FOLLOWING", "UNBOUNDED FOLLOWING"}[b.Kind]
 	if b.Offset == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// name gives an item of FROM, and those in it, names that none in reach has.
+// assignAliases assigns aliases that are unique in the current scope to a FROM item and the items nested in it.
 func (w *writer) name(e ast.TableExpr) {
 	var wanted string
 	switch e := e.(type) {
@@ -32,7 +32,7 @@ func (w *writer) name(e ast.TableExpr) {
 	w.aliases[e], w.taken = name, append(w.taken, name)
 }
 
-// tableName is what a table is called now, without its schema.
+// tableName returns the current name of a table, without its schema.
 func (w *writer) tableName(e *ast.Table) string {
 	if t := w.m.Tables[e]; t != nil {
 		return t.Name
@@ -51,7 +51,7 @@ func (w *writer) column(r bind.Referent) string {
 	return name
 }
 
-// alias names an item of FROM, with columns also all of these.
+// alias formats the alias of a FROM item. If columns is true, it includes the column aliases.
 func (w *writer) alias(e ast.TableExpr, columns bool) string {
 	if w.aliases[e] == "" {
 		return w.fail(errUnknown)

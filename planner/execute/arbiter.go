@@ -12,16 +12,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// arbiter is a unique index that ON CONFLICT is about.
+// conflictArbiter is a unique index that ON CONFLICT uses to detect conflicts.
 type arbiter struct {
 	*entries
-	ids   []object.ID                 // of the entry of each row that is to be made; empty: it has none
-	there map[object.ID][]datum.Datum // the entries that exist, or that rows before have
+	ids   []object.ID                 // index entry of each new row; empty if the row has none
+	there map[object.ID][]datum.Datum // entries that exist, or that earlier rows of the statement will create
 }
 
-// arbitrate decides for each row what ON CONFLICT does with it where that is about unique indexes: it is
-// left out, or it is the EXCLUDED row of the one that is there, or it is new. The primary key of a new one
-// must be free then, unless that is an arbiter, too. It returns how many rows it has decided: see inTurns.
+// arbitrate resolves ON CONFLICT for each row against the arbiter indexes. A row is either skipped, used as the
+// EXCLUDED row of an existing row, or inserted. The primary key of an inserted row must be free, unless the primary
+// key is also an arbiter. It returns the number of rows resolved (see writeInPasses).
 func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error) {
 	arbiters, err := in.arbiters(ctx, c)
 	if err != nil || len(in.made) == 0 {
@@ -74,8 +74,7 @@ func (in *insertion) arbitrate(ctx context.Context, c *constraints) (int, error)
 	return len(ids), nil
 }
 
-// arbiters looks up the entries that the rows would have in the indexes that ON CONFLICT is about, and
-// locks them.
+// arbiters looks up and locks the entries that the new rows would have in the arbiter indexes of ON CONFLICT.
 func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbiter, err error) {
 	for _, x := range c.indexes {
 		if !in.n.Arbitrates(x) {
@@ -85,7 +84,7 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 		if a.entries, err = newEntries(c.table, x); err != nil {
 			return nil, err
 		}
-		if x.Deferrable { // no row gets past it
+		if x.Deferrable { // conflictingRow rejects every row that reaches this index
 			return append(list, a), nil
 		}
 		if x.InGroup {
@@ -118,7 +117,8 @@ func (in *insertion) arbiters(ctx context.Context, c *constraints) (list []*arbi
 	return list, nil
 }
 
-// placeGroups gives the new groups of the rows a location: where there is none, no entry can be locked.
+// placeGroups assigns locations to the new placement groups of the rows, because an index entry without a location
+// cannot be locked.
 func (in *insertion) placeGroups(ctx context.Context) error {
 	known := func(row plan.Created) bool {
 		l, ok := in.e.x.deps.Directory.Lookup(row.ID)
@@ -127,15 +127,15 @@ func (in *insertion) placeGroups(ctx context.Context) error {
 	if in.n.Table.Placement.Static || !slices.ContainsFunc(in.made, func(row plan.Created) bool { return !known(row) }) {
 		return nil
 	}
-	defer func() { in.items, in.chosen, in.together = nil, nil, nil }() // some rows will be left out
+	defer func() { in.items, in.chosen, in.together = nil, nil, nil }() // some rows will be skipped
 	if err := in.prepareCreate(ctx); err != nil {
 		return err
 	}
 	return in.place(ctx)
 }
 
-// conflicting is the row that an arbiter finds in the way of row i; empty if there is none. As in PostgreSQL, a constraint that
-// two rows may break until COMMIT is refused only when it has to be asked.
+// conflictingRow returns the id of the row that conflicts with row i in an arbiter index, or an empty id if there
+// is none. As in PostgreSQL, a deferrable arbiter causes an error only if it has to be consulted.
 func conflicting(arbiters []*arbiter, i int) (object.ID, error) {
 	for _, a := range arbiters {
 		if a.index.Deferrable {

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// searchRows looks in the table for the keys that have no entries: while the index is built, rows that were there before may
-// have them. The entries are locked, so no row gets or loses these keys meanwhile.
+// searchRows scans the table for keys that have no index entry. While the index is being built, existing rows may
+// have these keys. The entries are locked, so no row can gain or lose the keys during the scan.
 func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Created) error {
 	wanted := make(map[object.ID][]datum.Datum)
 	for i, id := range a.ids {
@@ -61,7 +61,7 @@ func (a *arbiter) searchRows(ctx context.Context, e *Execution, made []plan.Crea
 	}
 }
 
-// mayHave is a condition that holds for the rows of some entries, and for few others.
+// candidateFilter returns a condition that matches the rows of the wanted index entries, and few other rows.
 func (n *entries) mayHave(ctx context.Context, wanted map[object.ID][]datum.Datum) (expr.Expr, error) {
 	terms := make([]expr.Expr, len(n.keys))
 	for i, key := range n.keys {
@@ -74,10 +74,10 @@ func (n *entries) mayHave(ctx context.Context, wanted map[object.ID][]datum.Datu
 	if err != nil || n.where == nil {
 		return all, err
 	}
-	return expr.NewCase(nil, []expr.When{{Cond: n.where, Then: all}}, expr.NewBool(false)) // the keys of other rows may fail
+	return expr.NewCase(nil, []expr.When{{Cond: n.where, Then: all}}, expr.NewBool(false)) // key expressions may fail on rows outside the partial index
 }
 
-// oneOf is the condition that a key is value i of one of some entries, which may be NULL.
+// oneOf returns the condition that key equals value i of one of the wanted entries. NULL matches NULL.
 func oneOf(ctx context.Context, key expr.Expr, wanted map[object.ID][]datum.Datum, i int) (expr.Expr, error) {
 	list, null := make([]expr.Expr, 0, len(wanted)), false
 	for _, values := range wanted {

@@ -12,19 +12,21 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
-// mover has the objects that a search finds moved, in batches. What was moved stays moved, whatever happens
-// later.
+// batchMover moves the objects that a moveSearch finds, in batches. Completed moves are not undone by a later
+// failure.
 type mover struct {
 	*moveSearch
 	results moveResults
 	batches map[object.PartitionID]*batch
-	waits   bool        // for objects that are locked, as a statement does
-	locked  []object.ID // those that were, and stay where they are
-	// copying is where groups are going that are being copied. One that is to stay has to be stopped by the oracle.
+	waits   bool        // wait for locked objects, as a MOVE statement does
+	locked  []object.ID // objects that were not moved because they were locked
+	// copying maps each placement group that is being copied to its destination. If such a group should stay after
+	// all, the oracle must be asked to stop the copy.
 	copying map[object.ID]object.PartitionID
 }
 
-// moveResults hears what became of objects. barred says that it matters that a partition must not get some.
+// moveResultSink receives the outcome of each move request. record returns true if the caller should fail because
+// the destination may not receive some of the objects.
 type moveResults interface {
 	took(request *catalog.MoveRequest, results []catalog.MoveResult) (barred bool)
 }
@@ -35,8 +37,8 @@ func newMover(s *moveSearch, results moveResults) *mover {
 	return mv
 }
 
-// run moves, and starts the search over when it is interrupted after progress: what was moved is not found
-// again.
+// run finds and moves the objects. It restarts an interrupted search as long as it makes progress; objects that
+// were already moved are not found again.
 func (mv *mover) run(ctx context.Context, sum *moveSum) error {
 	objects, all, err := mv.resolve(ctx)
 	if err != nil {
@@ -57,7 +59,7 @@ func (mv *mover) run(ctx context.Context, sum *moveSum) error {
 	return mv.flushAll(ctx)
 }
 
-// move moves an object, if it is not where it should be.
+// move queues an object for moving, unless it is already at its destination.
 func (mv *mover) move(ctx context.Context, c candidate, to object.PartitionID, by catalog.Origin) error {
 	switch {
 	case to == 0:
@@ -69,16 +71,16 @@ func (mv *mover) move(ctx context.Context, c candidate, to object.PartitionID, b
 	return mv.add(ctx, c, to, by)
 }
 
-// batch is objects that are moved to one partition together, at the wish of one.
+// moveBatch is a set of objects with the same destination and the same requester, moved by one request.
 type batch struct {
-	by      catalog.Origin // without a Reason
+	by      catalog.Origin // the requesting user or policy; Reason is empty
 	ids     []object.ID
 	reasons []string
 	bytes   []int64
 	idBytes int
 }
 
-// add puts an object in its destination's batch.
+// add appends an object to the batch for its destination, and flushes the batch if it is full.
 func (mv *mover) add(ctx context.Context, c candidate, to object.PartitionID, by catalog.Origin) error {
 	reason := by.Reason
 	by.Reason = ""
@@ -87,7 +89,7 @@ func (mv *mover) add(ctx context.Context, c candidate, to object.PartitionID, by
 	case b == nil:
 		b = &batch{by: by}
 		mv.batches[to] = b
-	case b.by != by: // a fall-back has chosen some
+	case b.by != by: // the fallback policy chose some of the destinations
 		if err := mv.flush(ctx, to); err != nil {
 			return err
 		}
@@ -116,7 +118,7 @@ func (mv *mover) flushAll(ctx context.Context) error {
 	return nil
 }
 
-// flush has a batch moved, and then waits as long as the rate wants it.
+// flush asks the oracle to move a batch, and then sleeps as needed to respect Settings.MoveRate.
 func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 	b := mv.batches[to]
 	if b == nil || len(b.ids) == 0 {
@@ -135,9 +137,9 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 	barred := mv.results.took(&request, results)
 	switch {
 	case err != nil && ctx.Err() == nil && pgerror.As(err) == nil:
-		mv.e.x.cfg.Logger.Warn("the oracle could not be asked to move objects", "error", err)
+		mv.e.x.cfg.Logger.Warn("could not ask the oracle to move objects", "error", err)
 		return pgerror.New(pgerror.StatementCompletionUnknown, "it is unknown whether %d objects were moved", len(ids)).
-			WithHint("Try again; what was moved stays moved.")
+			WithHint("Try again. Completed moves are not undone.")
 	case err != nil:
 		return interrupted(ctx, err)
 	case barred:
@@ -162,15 +164,15 @@ func (mv *mover) flush(ctx context.Context, to object.PartitionID) error {
 	return nil
 }
 
-// lockedPause is the time between two requests for objects that are locked. The oracle does not wait for them: a move that it has
-// begun keeps their table from being changed, also by the transaction that has the locks.
+// lockedRetryInterval is the time between attempts to move locked objects. The oracle does not wait for locks
+// itself, because a move in progress blocks DDL on the table, including DDL by the lock holder.
 const lockedPause = 100 * time.Millisecond
 
-// awaitLocked moves the objects that were locked, when they are free.
+// awaitLocked retries the objects that were locked until all have been moved or lock_timeout expires.
 func (mv *mover) awaitLocked(ctx context.Context) error {
 	waiting, stop := lockTime(ctx, mv.e.settings.LockTimeout)
 	defer stop()
-	search := *mv.moveSearch // mv is in the middle of its own
+	search := *mv.moveSearch // a copy, because mv's own search is still in progress
 	search.asks, search.asked, search.memory = nil, 0, memory.Hold{Account: mv.memory.Account}
 	defer search.memory.Release()
 	again := newMover(&search, mv.results)
@@ -191,8 +193,8 @@ func (mv *mover) awaitLocked(ctx context.Context) error {
 	return nil
 }
 
-// allowed asks whether a partition may get a batch, where no policy's answer was checked
-// for that.
+// allowed checks that a partition may receive a batch. The check is skipped if a placement policy chose the
+// destination, because policy answers are already checked.
 func (s *moveSearch) allowed(to object.PartitionID, bytes []int64) error {
 	if s.to == 0 && !s.m.Table.Placement.Static {
 		return nil
@@ -204,8 +206,8 @@ func (s *moveSearch) allowed(to object.PartitionID, bytes []int64) error {
 	return s.e.x.deps.Policies.Allowed(s.m.Table, to, sum)
 }
 
-// barred is the error of a batch that the oracle has refused: it knows limits that this
-// node did not know.
+// errDestinationRejected returns the error for a batch that the oracle rejected because of limits that this node
+// had not seen yet.
 func (mv *mover) barred(ctx context.Context, to object.PartitionID) error {
 	if err := mv.e.x.deps.Catalog.Refresh(ctx); err != nil {
 		return mv.e.x.unasked(ctx, err)
@@ -213,6 +215,6 @@ func (mv *mover) barred(ctx context.Context, to object.PartitionID) error {
 	if err := mv.e.x.deps.Policies.Allowed(mv.m.Table, to, 0); err != nil {
 		return err
 	}
-	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d must not get objects of table %q", to, mv.m.Table.Name).
-		WithHint("That was so when they were to be moved; try again.")
+	return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "partition %d cannot accept objects of table %q", to, mv.m.Table.Name).
+		WithHint("The restriction applied at the time of the move. Try again.")
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A constraint that a table gets later is enforced first, for all that is written from then on, and then
-// the rows are looked at that were there before: some hundred at a time, each time in a transaction.
-// Nobody waits for that. Where one breaks the constraint that is taken back. A transaction that has changed
-// the table has it for itself, and does all that as a part of it.
+// A constraint is added to an existing table in two steps. First it is enforced for all new writes. Then the
+// existing rows are validated, a few hundred per transaction, without blocking other sessions. If a row violates
+// the constraint, the constraint is removed again. An explicit transaction that alters a table holds it
+// exclusively, and does all of this work inside that transaction.
 
-// buildPause is the time between two looks at a table that others are changing.
+// schemaPollInterval is the time between checks of a table that another session is altering.
 const buildPause = 100 * time.Millisecond
 
-// build completes what a schema change has added to a table, which is t now, and validates what it is to. Where that
-// fails, what was added is taken back.
+// buildConstraints builds the indexes and foreign keys that a schema change added, and validates those listed in
+// a.Validate. t is the table's descriptor after the change. On failure the additions are rolled back.
 func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
 	adds := &addition{table: t.OID, checked: a.Validate}
 	if !a.None {
@@ -47,7 +47,7 @@ func (e *Execution) build(ctx context.Context, a *plan.AlterTable, t *catalog.Ta
 	return err
 }
 
-// completeInTurn is complete of the indexes, and then of the foreign keys, which may refer to these.
+// buildIndexesThenKeys builds the indexes before the foreign keys, which may reference them.
 func (e *Execution) completeInTurn(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	keys := make(map[object.OID]bool)
 	for i := range t.ForeignKeys {
@@ -68,7 +68,8 @@ func (e *Execution) completeInTurn(ctx context.Context, t *catalog.Table, own ma
 	return nil
 }
 
-// complete makes indexes and foreign keys valid. Where others change the table meanwhile it begins again.
+// buildWithRetry builds the given indexes and foreign keys and marks them valid. It restarts if the table is
+// altered concurrently.
 func (e *Execution) complete(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	for tries := 1; ; tries++ {
 		err := e.buildOnce(ctx, t, own, told)
@@ -85,13 +86,14 @@ func (e *Execution) complete(ctx context.Context, t *catalog.Table, own map[obje
 		if gone {
 			return errSchemaChanged()
 		}
-		if len(left) == 0 { // another session has gone on with it
+		if len(left) == 0 { // another session has finished the build
 			return nil
 		}
 	}
 }
 
-// unfenced waits until others have changed a table, as for a lock, and returns it.
+// awaitUnfenced waits, subject to lock_timeout, until no schema change is in progress on a table, and returns its
+// descriptor.
 func (e *Execution) unfenced(ctx context.Context, id object.OID) (*catalog.Table, error) {
 	for since := time.Now(); ; {
 		if err := sleep(ctx, buildPause); err != nil {
@@ -111,7 +113,8 @@ func (e *Execution) unfenced(ctx context.Context, id object.OID) (*catalog.Table
 	}
 }
 
-// unfinished are those of own that are still to be built. gone says that the table has lost one.
+// unfinishedConstraints returns the indexes and foreign keys in own that still have to be built. gone is true if
+// one of them has been dropped from the table.
 func unfinished(t *catalog.Table, own map[object.OID]bool) (left []object.OID, gone bool) {
 	found := 0
 	for i := range t.Indexes {
@@ -131,8 +134,8 @@ func unfinished(t *catalog.Table, own map[object.OID]bool) (left []object.OID, g
 	return left, found < len(own)
 }
 
-// added are the numbers of the indexes that had no entries in the wanted descriptor, and of its new foreign
-// keys.
+// newConstraintOIDs returns the OIDs that t has assigned to the global indexes and foreign keys that are new in the
+// requested descriptor.
 func added(wanted, t *catalog.Table) map[object.OID]bool {
 	own := make(map[object.OID]bool)
 	for _, x := range t.Indexes {
@@ -148,7 +151,8 @@ func added(wanted, t *catalog.Table) map[object.OID]bool {
 	return own
 }
 
-// builds reports whether a wanted descriptor has an index or a foreign key that is new, and is built from the rows.
+// needsBuild reports whether a requested descriptor has a new index or foreign key that must be built from the
+// existing rows.
 func builds(wanted *catalog.Table) bool {
 	return slices.ContainsFunc(wanted.Indexes, func(x catalog.Index) bool { return x.OID == 0 && x.Building }) ||
 		slices.ContainsFunc(wanted.ForeignKeys, func(k catalog.ForeignKey) bool { return k.OID == 0 && k.Building })
@@ -157,7 +161,7 @@ func builds(wanted *catalog.Table) bool {
 func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, told *progress) error {
 	c := &constraints{table: t}
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; own[x.OID] && !e.tx.loaded(x.Entries) { // or refill has made the entries
+		if x := &t.Indexes[i]; own[x.OID] && !e.tx.loaded(x.Entries) { // skip indexes whose entries rewriteTable has bulk loaded
 			c.indexes = append(c.indexes, x)
 		}
 	}
@@ -183,7 +187,7 @@ func (e *Execution) buildOnce(ctx context.Context, t *catalog.Table, own map[obj
 	return e.changed(ctx, err)
 }
 
-// built is a table whose new constraints are valid.
+// markValid returns a copy of t in which the indexes and foreign keys in own are valid.
 func built(t *catalog.Table, own map[object.OID]bool) *catalog.Table {
 	next := *t
 	next.Indexes, next.ForeignKeys = slices.Clone(t.Indexes), slices.Clone(t.ForeignKeys)

@@ -13,9 +13,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// buildLocal has all partitions build the local indexes that a schema change has added to a table, which is t now, and waits
-// for them. They are maintained from their first step on, and used where they are built. Those of a transaction, and the local entries of unique ones,
-// are built behind it.
+// buildLocalIndexes makes all partitions build the local indexes that a schema change added, and waits for them. t
+// is the descriptor after the change. A partition maintains an index from the first build step and uses it once it
+// is complete. Indexes created in a transaction, and the local entries of unique indexes, are built in the
+// background instead.
 func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) error {
 	own := make(map[object.OID]bool)
 	for i := range t.Indexes {
@@ -37,7 +38,7 @@ func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) er
 		var building sync.WaitGroup
 		for _, p := range parts {
 			building.Go(func() {
-				var lost error // the partition's leader goes on
+				var lost error // ignored: the partition's leader continues the build
 				defer e.x.caught(&lost)
 				e.buildIn(ctx, p, &command.BuildIndex{Table: t.ID, Index: id}, told)
 			})
@@ -52,7 +53,8 @@ func (e *Execution) buildLocal(ctx context.Context, wanted, t *catalog.Table) er
 	return context.Cause(ctx)
 }
 
-// buildIn builds an index in one partition, step by step. Where the partition cannot be reached its next leader goes on.
+// buildInPartition builds an index in one partition, step by step. If the partition is unreachable, its next leader
+// continues the build.
 func (e *Execution) buildIn(ctx context.Context, p object.PartitionID, b *command.BuildIndex, told *progress) {
 	for {
 		began := time.Now()

@@ -9,14 +9,14 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// progress tells others how far the building of an index, or the check of a constraint, has come.
+// buildProgress reports the progress of an index build or constraint validation.
 type progress struct {
-	tell func(*pgcatalog.Building) // nil: nobody hears
+	tell func(*pgcatalog.Building) // nil if progress is not reported
 	mu   sync.Mutex                // guards now
 	now  pgcatalog.Building
 }
 
-// builds begins to tell. The caller ends it.
+// startProgress begins progress reporting for an index or constraint. The caller must call end.
 func (e *Execution) builds(ctx context.Context, t *catalog.Table, id object.OID) *progress {
 	p := &progress{tell: e.settings.Builds}
 	if p.tell == nil {
@@ -30,7 +30,7 @@ func (e *Execution) builds(ctx context.Context, t *catalog.Table, id object.OID)
 	return p
 }
 
-// did counts rows that are done.
+// addRows adds to the number of processed rows and reports the new total.
 func (p *progress) did(rows int64) {
 	if p.tell == nil {
 		return

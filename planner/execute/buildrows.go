@@ -19,40 +19,44 @@ import (
 )
 
 const (
-	// buildAtOnce is how many rows one transaction looks at, buildBytes about how many bytes of them.
+	// buildBatchRows and buildBytes are the approximate number of rows and bytes that one build transaction
+	// processes.
 	buildAtOnce = 1000
 	buildBytes  = 1 << 20
-	// buildObjects bounds the rows, entries and parents of a transaction that builds: so many go into one entry of a log.
+	// maxBuildObjects limits the rows, index entries and parent rows in one build transaction, so that it fits in
+	// one log entry.
 	buildObjects = 4000
-	// buildBeside is how many transactions are made ready at a time.
+	// buildWorkers is the number of build transactions that are prepared concurrently.
 	buildBeside = 2
 )
 
-// rowsAtOnce is buildAtOnce, or less for a wide table: each row has room for all columns.
+// rowsPerBatch returns buildBatchRows, or fewer for a wide table, because each row in memory has a slot for every
+// column.
 func rowsAtOnce(t *catalog.Table) int {
 	return min(buildAtOnce, 4*buildBytes/(len(t.Columns)*int(datum.SlotBytes)))
 }
 
-// building looks at all rows of a table, in several goroutines.
+// constraintBuilder scans a table to backfill new global indexes and validate new foreign keys. Several goroutines
+// share it.
 type building struct {
 	*constraints
 	told    *progress
-	columns []int // that decide whether rows keep the constraints, ascending
+	columns []int // columns that the constraints depend on, ascending
 
 	reading    sync.Mutex // guards rows
 	rows       operator.Rows
-	committing sync.Mutex // held by who commits
+	committing sync.Mutex // serializes commits
 }
 
-// seenRow is a row as it was when the building began.
+// scannedRow is a row as of the start of the build.
 type seenRow struct {
 	id       object.ID
 	at       object.Location
 	revision object.Revision
-	values   []datum.Datum // of building.columns; the others are NULL
+	values   []datum.Datum // only constraintBuilder.columns are set; the others are NULL
 }
 
-// buildRows looks at all rows that there are.
+// buildRows backfills the indexes and validates the foreign keys in c for all existing rows.
 func (e *Execution) buildRows(ctx context.Context, c *constraints, told *progress) error {
 	if len(c.indexes)+len(c.keys) == 0 {
 		return nil
@@ -67,7 +71,7 @@ func (e *Execution) buildRows(ctx context.Context, c *constraints, told *progres
 		return err
 	}
 	defer b.rows.Close()
-	if e.tx != nil { // which does one thing after another
+	if e.tx != nil { // a transaction cannot be used concurrently
 		return b.work(ctx, e)
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -88,7 +92,7 @@ func (e *Execution) buildRows(ctx context.Context, c *constraints, told *progres
 	return context.Cause(ctx)
 }
 
-// work looks at rows as long as there are some.
+// work processes batches until the scan is exhausted.
 func (b *building) work(ctx context.Context, e *Execution) (err error) {
 	defer e.x.caught(&err)
 	for {
@@ -107,7 +111,7 @@ func (b *building) work(ctx context.Context, e *Execution) (err error) {
 	}
 }
 
-// see reads the next rows; none where all were read.
+// nextBatch reads the next batch of rows. The batch is empty at the end of the scan.
 func (b *building) see(ctx context.Context) (some []seenRow, err error) {
 	b.reading.Lock()
 	defer b.reading.Unlock()
@@ -135,7 +139,7 @@ func (b *building) see(ctx context.Context) (some []seenRow, err error) {
 	return some, nil
 }
 
-// reads are the columns that decide whether rows keep the constraints, ascending.
+// reads returns the columns that the constraints depend on, in ascending order.
 func (c *constraints) reads() (columns []int) {
 	columns = slices.Clone(c.table.PrimaryKey)
 	for _, x := range c.indexes {
@@ -148,7 +152,7 @@ func (c *constraints) reads() (columns []int) {
 	return slices.Compact(columns)
 }
 
-// begin is an execution in a transaction of its own, or in that of e.
+// begin returns a sub-execution in e's transaction, or in a new transaction if e has none.
 func (b *building) begin(ctx context.Context, e *Execution) *Execution {
 	tx := e.tx
 	if tx == nil {
@@ -158,8 +162,8 @@ func (b *building) begin(ctx context.Context, e *Execution) *Execution {
 	return e.step(ctx, tx)
 }
 
-// commit commits one transaction after another. Between two it leaves others half of the time that the last one took: they
-// have waited for the log and for processors meanwhile, and keep about half of their throughput so.
+// commit commits build transactions one at a time. After each it sleeps for half as long as the commit took. Other
+// sessions compete with the build for the log and for CPU, and this lets them keep about half of their throughput.
 func (b *building) commit(ctx context.Context, tx *Transaction) error {
 	b.committing.Lock()
 	defer b.committing.Unlock()
@@ -169,9 +173,9 @@ func (b *building) commit(ctx context.Context, tx *Transaction) error {
 	return err
 }
 
-// buildUnchanged gives rows their entries in a transaction that has read nothing itself: at COMMIT partitions compare the
-// rows with what was seen of them, and look whether the entries are there. Where something has changed, or is there, it
-// reports false, and nothing has happened.
+// buildOptimistically creates the index entries of rows without reading the rows again. At commit, partitions
+// verify that the rows are unchanged since the scan and that the entries do not exist. If either check fails, it
+// returns false and has had no effect.
 func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seenRow) (done bool, err error) {
 	if e.tx != nil || len(b.keys) > 0 {
 		return false, nil
@@ -202,7 +206,7 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 		made, places := make(map[object.ID][]datum.Datum, len(rows)), make(map[object.ID]footprint.Place)
 		for i := range rows {
 			id, values, err := n.heldEntry(ctx, sub, rows[i].values)
-			if err != nil || made[id] != nil { // it is looked whether that is so still
+			if err != nil || made[id] != nil { // the slow path checks whether the problem still exists
 				return false, nil
 			}
 			if id == "" {
@@ -212,7 +216,7 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 				places[id] = footprint.Place{Location: rows[i].at}
 			}
 		}
-		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions find them faster so
+		for _, id := range slices.Sorted(maps.Keys(made)) { // partitions look up sorted ids faster
 			print.Read(id, places[id], 0, command.Used{})
 			print.Write(id, command.EffectPut, datum.AppendRow(nil, made[id]))
 		}
@@ -226,7 +230,7 @@ func (b *building) buildUnchanged(ctx context.Context, e *Execution, rows []seen
 	return err == nil, err
 }
 
-// buildChanged looks at rows as they are now.
+// buildByRereading processes rows in their current state, retrying on conflicts.
 func (b *building) buildChanged(ctx context.Context, e *Execution, rows []seenRow) error {
 	for tries, some := 1, len(rows); len(rows) > 0; tries++ {
 		some = min(some, len(rows))
@@ -236,14 +240,14 @@ func (b *building) buildChanged(ctx context.Context, e *Execution, rows []seenRo
 			rows, some, tries = rows[some:], 2*some, 0
 		case !restartable(err) || tries >= e.x.cfg.MaxRounds:
 			return err
-		default: // fewer rows meet fewer changes
+		default: // a smaller batch is less likely to conflict
 			some = max(1, some/2)
 		}
 	}
 	return nil
 }
 
-// buildNow looks at some rows in a transaction.
+// buildBatch processes one batch of rows in a transaction.
 func (b *building) buildNow(ctx context.Context, e *Execution, rows []seenRow) error {
 	sub := b.begin(ctx, e)
 	defer sub.Close()
@@ -264,7 +268,7 @@ func (b *building) buildNow(ctx context.Context, e *Execution, rows []seenRow) e
 	return b.commit(ctx, sub.tx)
 }
 
-// giveEntries gives rows, as they are now, the entries that they lack.
+// addMissingEntries reads the current version of the rows and creates the index entries that they lack.
 func (b *building) giveEntries(ctx context.Context, e *Execution, rows []seenRow) error {
 	if len(b.indexes) == 0 {
 		return nil
@@ -298,8 +302,9 @@ func (b *building) giveEntries(ctx context.Context, e *Execution, rows []seenRow
 	return nil
 }
 
-// checkSeen checks the values that rows had in a foreign key: each has a parent, or no row has it any more. The rows themselves may have other
-// ids by now, and who changes nothing but that checks nothing.
+// validateForeignKey checks that each foreign key value seen by the scan either has a parent row or is no longer
+// used by any row. It checks values instead of rows, because a row's primary key may have changed since the scan,
+// and such an update does not check the foreign key.
 func (b *building) checkSeen(ctx context.Context, e *Execution, k *catalog.ForeignKey, rows []seenRow) error {
 	changes := make([]rowChange, len(rows))
 	for i := range rows {
@@ -322,7 +327,8 @@ func (b *building) checkSeen(ctx context.Context, e *Execution, k *catalog.Forei
 	return nil
 }
 
-// withoutEntries are the rows that have no entry in an index yet. taken is the error where another row has it.
+// rowsWithoutEntries returns the rows that have no entry in an index yet. If another row owns one of the entries,
+// taken is the unique violation.
 func (e *Execution) withoutEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, rows []rowChange) (missing []rowChange, taken *pgerror.Error, err error) {
 	n, err := newEntries(t, x)
 	if err != nil {
@@ -355,7 +361,7 @@ func (e *Execution) withoutEntries(ctx context.Context, t *catalog.Table, x *cat
 	return missing, nil, nil
 }
 
-// errDuplicated words the error of a duplicate key as that of an index which is being built.
+// errDuplicated rewords a duplicate key error as the failure of an index build.
 func errDuplicated(taken *pgerror.Error) *pgerror.Error {
 	e := *taken
 	e.Message = "could not create unique index \"" + e.Constraint + "\""

@@ -10,12 +10,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// catalogRows is the stream of a relation of pg_catalog or information_schema. Its rows are computed as
-// they are pulled.
+// catalogRows streams a relation of pg_catalog or information_schema. Rows are computed on demand.
 type catalogRows struct {
 	e     *Execution
 	table *plan.VirtualTable
-	// cond is the condition of the filter above, if there is one: rows of which it is not true may be left out.
+	// cond is the condition of the parent filter, or nil. Rows that do not satisfy it may be omitted.
 	cond expr.Expr
 	pull func() ([]datum.Datum, error, bool)
 	stop func()
@@ -47,7 +46,7 @@ func (r *catalogRows) Close() {
 	}
 }
 
-// equal has the numbers that columns must be equal to, by the condition.
+// equalityConstants returns, by column name, the integer values that cond requires columns to equal.
 func (r *catalogRows) equal() map[string]datum.Datum {
 	terms := []expr.Expr{r.cond}
 	if and, ok := r.cond.(*expr.And); ok {
@@ -75,7 +74,7 @@ func (r *catalogRows) equal() map[string]datum.Datum {
 	return equal
 }
 
-// bareNumber is what is below casts between numbers like oid and regclass.
+// stripIntegerCasts removes casts between integer-like types, such as oid and regclass.
 func bareNumber(x expr.Expr) expr.Expr {
 	for {
 		c, ok := x.(*expr.Cast)
@@ -86,7 +85,7 @@ func bareNumber(x expr.Expr) expr.Expr {
 	}
 }
 
-// value is that of a constant or a parameter.
+// value evaluates x if it is an integer constant or parameter.
 func (r *catalogRows) value(x expr.Expr) (datum.Datum, bool) {
 	switch bareNumber(x).(type) {
 	case *expr.Const, *expr.Param:

@@ -6,11 +6,12 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// caught, deferred, has a panic end the statement, or the job in the background, and not the process: much is computed on other
-// goroutines than that of the client's connection, which catches what its own does.
+// recoverPanic, when deferred, turns a panic into an error, so that it ends the statement or background job instead
+// of the process. The connection's goroutine recovers its own panics, but much of the work runs on other
+// goroutines.
 func (x *Executor) caught(err *error) {
 	if cause := recover(); cause != nil {
-		x.cfg.Logger.Error("executing a statement panicked", "panic", cause, "stack", string(debug.Stack()))
+		x.cfg.Logger.Error("panic while executing a statement", "panic", cause, "stack", string(debug.Stack()))
 		*err = pgerror.Logged()
 	}
 }

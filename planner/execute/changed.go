@@ -9,15 +9,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Statements of WITH that change data are carried out when their rows are wanted, or else at the end. None
-// of them sees what the others, or the statement itself, write: reads see what was there before
-// (footprint.Begin). What is written is written over the newest state, as constraints want it.
+// A data-modifying statement in WITH runs when its rows are first needed, or otherwise at the end of the main
+// statement. Reads in all parts of the statement see the state before the statement (footprint.Footprint.Begin).
+// Writes apply to the latest state, as constraint checks require.
 
-// changedRows carries a statement out, and has the rows of its RETURNING.
+// modifyingCTERows executes a data-modifying statement in WITH and returns its RETURNING rows.
 type changedRows struct {
 	e    *Execution
 	root plan.Root
-	rows operator.Rows // nil: it has not begun
+	rows operator.Rows // nil until the statement has started
 }
 
 // Next implements operator.Rows.
@@ -51,8 +51,8 @@ func (r *changedRows) Close() {
 	}
 }
 
-// beginAll is begin of a statement with others in its WITH. All of them are carried out, whoever reads
-// their rows.
+// beginWithCTEs is the variant of begin for a statement with data-modifying CTEs. All of them are executed, whether
+// or not their rows are read.
 func (e *Execution) beginAll(ctx context.Context) error {
 	defer e.tx.print.Begin()()
 	if err := e.carryOut(ctx); err != nil {
@@ -68,8 +68,8 @@ func (e *Execution) beginAll(ctx context.Context) error {
 	return e.finishChanges(ctx)
 }
 
-// finishChanges carries out the statements of WITH whose rows nobody has read to their end, the last one first
-// as in PostgreSQL. Then come the foreign keys of all parts, with their actions, and the unique constraints that are deferrable.
+// finishCTEs runs the data-modifying CTEs that have not been read to the end, last one first, as in PostgreSQL. It
+// then enforces the foreign keys of all parts, including their actions, and the deferrable unique constraints.
 func (e *Execution) finishChanges(ctx context.Context) error {
 	for number, s := range slices.Backward(e.plan.Shared) {
 		if _, changes := s.(*plan.Changed); changes {
@@ -88,7 +88,7 @@ func (e *Execution) finishChanges(ctx context.Context) error {
 	return e.tx.checkDeferred(ctx, false)
 }
 
-// present has reads see the newest state, until what it returns is called.
+// readLatest makes reads see the current statement's own writes until end is called.
 func (e *Execution) present() (end func()) {
 	if e.tx == nil {
 		return func() {}

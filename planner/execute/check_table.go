@@ -17,14 +17,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// mostProblems bounds what CheckTable tells.
+// maxProblems limits the number of problems that CheckTable reports.
 const mostProblems = 100
 
-// CheckTable reads a table, all its indexes and what its foreign keys refer to, as they were at one moment, and
-// compares them both ways. It returns a line for each thing that does not agree, mostProblems at most, and none where
-// all is well. What is still being built is compared as far as it is there.
+// CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
+// reference. It reads them from one snapshot and compares in both directions. It returns one line per
+// inconsistency, up to maxProblems. An index that is still being built is compared only as far as it exists.
 //
-// Only the table's owner may do that. An error may be ErrReplan or ErrRestart.
+// Only the table's owner may call it. The error may be ErrReplan or ErrRestart.
 func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *Settings) ([]string, error) {
 	t := x.deps.Catalog.Catalog().TableByOID(table)
 	if t == nil {
@@ -53,7 +53,7 @@ func (x *Executor) CheckTable(ctx context.Context, table object.OID, settings *S
 	return c.problems, nil
 }
 
-// tableCheck is one call of CheckTable.
+// tableCheck holds the state of one CheckTable call.
 type tableCheck struct {
 	e        *Execution
 	table    *catalog.Table
@@ -64,7 +64,7 @@ type tableCheck struct {
 
 var errEnough = fmt.Errorf("execute: there are %d problems", mostProblems)
 
-// found notes a problem. Its error ends the check.
+// addProblem records a problem. It returns an error, which ends the check, when maxProblems is reached.
 func (c *tableCheck) found(format string, args ...any) error {
 	c.problems = append(c.problems, fmt.Sprintf(format, args...))
 	if len(c.problems) == mostProblems {
@@ -127,8 +127,8 @@ func (c *tableCheck) run(ctx context.Context) error {
 	return nil
 }
 
-// rows reads a table in the order of its keys and calls each with some hundred rows at a time, in which the key and the
-// columns have their values. Nothing may be there twice.
+// rows scans a table in key order and calls each with batches of a few hundred rows. Only the primary key and the
+// given columns are filled in. A key that occurs twice is recorded as a problem.
 func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, each func(context.Context, [][]datum.Datum) error) error {
 	scan := &plan.Scan{Table: t, Access: &plan.Access{Table: t, All: true}, Order: make([]command.Order, len(t.PrimaryKey))}
 	for i := range scan.Order {
@@ -158,7 +158,7 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 				return err
 			}
 			if id == last {
-				if err := c.found("%s of %s is there twice", c.keyOf(t, id), t.Name); err != nil {
+				if err := c.found("%s occurs twice in %s", c.keyOf(t, id), t.Name); err != nil {
 					return err
 				}
 			}
@@ -172,7 +172,8 @@ func (c *tableCheck) rows(ctx context.Context, t *catalog.Table, columns []int, 
 	return nil
 }
 
-// widened is a row as keyAnd has it read, with its values in their columns.
+// expandRow converts a row read with projectKeyAndColumns to a full-width row, with each value at its column's
+// position.
 func widened(t *catalog.Table, columns []int, read []datum.Datum) []datum.Datum {
 	row := make([]datum.Datum, len(t.Columns))
 	for i, k := range t.PrimaryKey {
@@ -184,7 +185,7 @@ func widened(t *catalog.Table, columns []int, read []datum.Datum) []datum.Datum 
 	return row
 }
 
-// key is how problems name a row.
+// key formats a row's primary key for a problem report.
 func (c *tableCheck) key(row []datum.Datum) string {
 	key := make([]datum.Datum, len(c.table.PrimaryKey))
 	for i, k := range c.table.PrimaryKey {
@@ -193,7 +194,7 @@ func (c *tableCheck) key(row []datum.Datum) string {
 	return c.named(c.table, key)
 }
 
-// keyOf is key for the row with an id.
+// keyOf formats the primary key in an object id for a problem report.
 func (c *tableCheck) keyOf(t *catalog.Table, id object.ID) string {
 	key, err := datum.DecodeKey([]byte(id.Key()), t.KeyTypes())
 	if err != nil {
@@ -213,7 +214,7 @@ func (c *tableCheck) named(t *catalog.Table, key []datum.Datum) string {
 	return strings.TrimPrefix(command.KeyText(names, texts), "Key ")
 }
 
-// compareRows looks for the entries of rows, and for their parents.
+// compareRows checks that each row has its global index entries and its parent rows.
 func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) error {
 	for _, n := range c.global {
 		ids, values := make([]object.ID, len(rows)), make([][]datum.Datum, len(rows))
@@ -269,7 +270,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 	return nil
 }
 
-// compareEntries looks for the rows of entries of a global index.
+// compareEntries checks that each entry of a global index has a matching row.
 func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]datum.Datum) error {
 	ids := make([]object.ID, len(list))
 	for i, values := range list {
@@ -303,7 +304,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *entries, list [][]da
 	return nil
 }
 
-// compareLocal has partitions compare local indexes with the rows that they hold.
+// compareLocal asks each partition to compare its local indexes with its rows.
 func (c *tableCheck) compareLocal(ctx context.Context) error {
 	x, t := c.e.x, c.table
 	for _, p := range c.e.snapshot.parts {
@@ -321,7 +322,7 @@ func (c *tableCheck) compareLocal(ctx context.Context) error {
 			}
 		}
 		if err == errPinned {
-			return restarts(errImpatient("it has not had the table's descriptor"))
+			return restarts(errImpatient("it has not received the table's descriptor"))
 		}
 		if err != nil {
 			return lost(ctx, err)

@@ -11,20 +11,21 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// errApart says that a partition cannot join what lives together, because a part of it is elsewhere just now.
-// No row has been given out then.
-var errApart = errors.New("a group is on its way")
+// errNotColocated means that a partition cannot join colocated tables, because part of a placement group is in
+// another partition at the moment. No row has been returned yet.
+var errApart = errors.New("a placement group is being moved")
 
-// colocatedRows are the rows of a query over tables that live together.
+// colocatedRows returns the rows of a join of colocated tables. The join is pushed down to the partitions if
+// possible, and computed on this node otherwise.
 type colocatedRows struct {
 	e     *Execution
 	plan  *plan.Colocated
 	rows  operator.Rows
 	apart bool
-	begun bool // rows were given out, or there are none
+	begun bool // a row was returned, or the stream has ended
 }
 
-// openColocated opens a query over tables that live together.
+// openColocated opens a query over colocated tables.
 func (e *Execution) openColocated(s *plan.Colocated) (operator.Rows, error) {
 	r := &colocatedRows{e: e, plan: s}
 	if e.readsApart(s) {
@@ -36,8 +37,9 @@ func (e *Execution) openColocated(s *plan.Colocated) (operator.Rows, error) {
 	return r, err
 }
 
-// readsApart reports whether the tables have to be read one by one: where it is noted, or traced, what is read of
-// each, and where a transaction has written to them. A state that may be old may have a part of a move.
+// readsSeparately reports whether the join cannot be pushed down. That is the case if the reads of each table must
+// be recorded or traced, or if the transaction has written to one of the tables. It is also the case for stale
+// reads, which may see a partly completed move.
 func (e *Execution) readsApart(s *plan.Colocated) bool {
 	if e.settings.MaxStaleness > 0 || e.traces() {
 		return true
@@ -72,7 +74,7 @@ func (r *colocatedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, ok, err
 }
 
-// openApart reads the tables one by one, all at one instant.
+// openSeparately reads the tables individually, from one snapshot.
 func (r *colocatedRows) openApart(ctx context.Context) (err error) {
 	if err = r.e.takeInstant(ctx); err == nil {
 		r.rows, err = r.e.run.Open(r.plan.Apart)

@@ -7,15 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Commit makes what was written take effect, at one instant, if all that was read
-// is unchanged at that instant. The error is 40001: nothing took effect and nothing
-// will; 40003: that is unknown; 23503: a deferred foreign key is broken; or why ctx ended
-// before anything was sent. It ends
-// the transaction in any case. A transaction that has written nothing sends nothing, but where
-// the client relies on locks it asks whether they stand.
+// Commit applies the transaction's writes atomically, provided that the data it read is unchanged at that instant.
+// It always ends the transaction. A transaction without writes sends nothing, except to verify locks that the
+// client relies on. Possible errors include:
+//
+//   - 40001: the transaction did not take effect and never will.
+//   - 40003: the outcome is unknown.
+//   - 23503: a deferred foreign key is violated.
+//   - The cause of ctx, if ctx ended before anything was sent.
 func (t *Transaction) Commit(ctx context.Context) error {
 	if t.ended {
-		return internalError("a transaction that has ended is committed")
+		return internalError("cannot commit a transaction that has ended")
 	}
 	defer t.end()
 	if t.failed != nil {
@@ -30,7 +32,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		err = t.awaitingLocks(ctx, t.commitSchema)
 	case t.print.Writes() > 0 || !t.loads.none():
 		err = t.awaitingLocks(ctx, t.commit)
-	default: // what it has read was of one state
+	default: // its reads are already known to be consistent
 		err = t.confirmLocks(ctx)
 	}
 	if err != nil {
@@ -42,7 +44,8 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	return nil
 }
 
-// awaitingLocks calls commit within lock_timeout. Loads take long though they wait for nobody: only their locks have to be got in time.
+// commitWithLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
+// with bulk loads the timeout applies only to acquiring their locks.
 func (t *Transaction) awaitingLocks(ctx context.Context, commit func(context.Context) error) error {
 	if t.loads.none() {
 		ctx, stop := lockTime(ctx, t.lockTime)
@@ -69,7 +72,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 		return err
 	}
 	defer func() {
-		if len(p.assigned) > 0 { // they live nowhere again
+		if len(p.assigned) > 0 { // release the temporary locations
 			t.x.deps.Directory.Release(p.assigned)
 		}
 	}()
@@ -105,7 +108,7 @@ func (t *Transaction) commit(ctx context.Context) error {
 	}
 }
 
-// release tells the oracle of ids that are given up by deletes.
+// release notifies the oracle of deleted ids, so that it can drop their directory entries.
 func (p *proposal) release() {
 	var ids []object.ID
 	for _, b := range p.tables {

@@ -12,38 +12,42 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 )
 
-// computed is what one partition says that the statement would do there.
+// partitionEvaluation is one partition's answer to an Evaluate request: the effects that the write would have
+// there.
 type computed struct {
 	group group
-	spans []command.Span // what of the ranges it is about
+	spans []command.Span // the key ranges that this answer covers
 	got   *command.Evaluation
 	err   error
 }
 
-// evaluation is what a write keeps while partitions evaluate it for a transaction.
+// evaluationState is the state of a write while partitions evaluate it for a transaction.
 type evaluation struct {
-	// bars says of a delete that nobody else may create what is not there before the transaction ends.
+	// blocksCreates makes a delete also cover absent objects, so that no other transaction can create them before
+	// this one ends.
 	bars bool
-	// yields says that it ends with errMoreRows where it cannot lock all that is in its ranges.
+	// failsOnMoreRows makes the write fail with errMoreRows if it cannot lock all matching rows in its ranges.
 	yields bool
-	// needsSnapshot says that the newest state of the home of its ranges has not done.
+	// needsSnapshot is set after evaluation against the latest state of the home partition has proved insufficient.
 	needsSnapshot bool
 
-	// locks names the transaction's locks when the statement has read, where it has locked and read at once.
+	// locks is the lock grant that was valid at the time of the read. It is set only if one call both locked and
+	// read the objects.
 	locks command.LockGrant
 	mu    sync.Mutex  // guards held
-	held  memory.Hold // for what partitions have answered; the transaction keeps it later
+	held  memory.Hold // memory for the answers; the transaction takes it over later
 }
 
-// maxSearches is how often a statement searches again for rows that have come while it locked the others. Then READ COMMITTED
-// leaves out those that come later, as PostgreSQL does from the start.
+// maxSearches is how often a statement searches again for rows that appeared while it was locking the others. After
+// that, READ COMMITTED ignores newer rows, as PostgreSQL does from the start.
 const maxSearches = 2
 
-// errMoreRows says that each search for what is to be written finds rows that are not locked yet. Nothing was written.
-var errMoreRows = errors.New("execute: more rows come while the others are locked")
+// errMoreRows means that every search for the rows to write found more rows that were not locked yet. Nothing was
+// written.
+var errMoreRows = errors.New("execute: new rows keep appearing while others are being locked")
 
-// compute has partitions compute what the statement would do, and keeps that in the
-// transaction: nothing takes effect before it commits.
+// evaluateInTxn asks partitions to compute the effects of the write and buffers them in the transaction. Nothing
+// takes effect before commit.
 func (w *writing) compute(ctx context.Context) error {
 	if w.tx.opts.ReadOnly && !w.tx.Catalog().Temporary(w.table) {
 		return errReadOnly(w.cmd.Kind.String())
@@ -85,7 +89,8 @@ func (w *writing) compute(ctx context.Context) error {
 	}
 }
 
-// endSearches keeps others from starving a search. A statement that is a transaction of its own locks its ranges, as a command would.
+// endSearches prevents concurrent writers from starving a search. A statement that is its own transaction locks its
+// whole key ranges, as a single command would.
 func (w *writing) endSearches(ctx context.Context, groups []group) error {
 	switch {
 	case w.evaluation.yields:
@@ -96,8 +101,8 @@ func (w *writing) endSearches(ctx context.Context, groups []group) error {
 	return nil
 }
 
-// giveBack gives up what an UPDATE or DELETE has locked, since there were so many locks, and then
-// left alone: the rest of its WHERE has not accepted it.
+// unlockUnmodified releases the rows that an UPDATE or DELETE locked but did not modify, because the rest of its
+// WHERE clause rejected them. since is the number of locks held before the write.
 func (w *writing) giveBack(ctx context.Context, since int) error {
 	if w.cmd.Kind == command.Create || w.tx.single {
 		return nil
@@ -105,7 +110,7 @@ func (w *writing) giveBack(ctx context.Context, since int) error {
 	return w.tx.unlockBut(ctx, since, func(id object.ID) bool { _, own := w.tx.print.Own(id); return own })
 }
 
-// evaluateOnce is one round.
+// evaluateOnce runs one round of evaluation. again is true if another round is needed.
 func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []computed, again bool, err error) {
 	if w.cmd.Home {
 		groups = []group{{part: w.ranges.home}}
@@ -139,7 +144,7 @@ func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []c
 			}
 			again = true
 		case a.got.Result == nil:
-			return nil, nil, false, a.got.Err // it has read nothing
+			return nil, nil, false, a.got.Err // the partition failed before reading anything
 		case len(a.got.Result.Absent) > 0 && w.ranges.spans == nil:
 			elsewhere, err := w.absent(ctx, a.group, a.got.Result.Absent)
 			if err != nil {
@@ -151,13 +156,13 @@ func (w *writing) evaluateOnce(ctx context.Context) (groups []group, answers []c
 	return groups, answers, again, nil
 }
 
-// effectBytes is about what an effect takes beside its id and row.
+// effectBytes is the approximate memory overhead of an effect, excluding its id and row.
 const effectBytes = 100
 
-// maxComputeBytes bounds the rows of one Evaluate, so that it fits in a message.
+// maxComputeBytes limits the row bytes in one Evaluate request, so that it fits in a message.
 const maxComputeBytes = 4 << 20
 
-// bounded cuts groups whose rows are too large for one message.
+// splitOversized splits batches whose rows are too large for one message.
 func (w *writing) bounded(groups []group) []group {
 	if w.cmd.Kind != command.Create {
 		return groups
@@ -178,7 +183,7 @@ func (w *writing) bounded(groups []group) []group {
 	return out
 }
 
-// ask evaluates in the newest state of one partition, or in a snapshot.
+// evaluateBatches evaluates the write against the latest state of a single partition, or against a snapshot.
 func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 	if len(groups) == 0 {
 		return nil, nil
@@ -203,7 +208,7 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 			return nil, err
 		}
 	}
-	if len(groups) == 1 && w.ranges.spans == nil { // of several, all have to see one state
+	if len(groups) == 1 && w.ranges.spans == nil { // several batches must all see the same snapshot
 		return w.evaluate(ctx, nil, groups[0], requests[0]), nil
 	}
 	if w.cmd.Home && !w.evaluation.needsSnapshot {
@@ -232,8 +237,9 @@ func (w *writing) ask(ctx context.Context, groups []group) ([]computed, error) {
 	return slices.Concat(answers...), nil
 }
 
-// evaluateAtHome evaluates key ranges in the newest state of their home. A snapshot would also pin the partitions that its
-// transactions are prepared in. It reports false where there has to be one: for several calls, or behind a long transaction.
+// evaluateAtHome evaluates key ranges against the latest state of their home partition. This avoids a snapshot,
+// which would also pin the other participants of transactions prepared there. It returns false if a snapshot is
+// needed after all, because evaluation takes several calls or is blocked by a long transaction.
 func (w *writing) evaluateAtHome(ctx context.Context, g group, e *command.Evaluate) (computed, bool) {
 	got, err := w.x.deps.Partitions.Evaluate(ctx, g.part, e)
 	switch {
@@ -249,7 +255,7 @@ func (w *writing) evaluateAtHome(ctx context.Context, g group, e *command.Evalua
 	return computed{group: g, spans: e.Write.Spans, got: got}, true
 }
 
-// evaluateLocking locks what is written, and evaluates it, in one call.
+// evaluateLocking locks the target objects and evaluates the write in one call.
 func (w *writing) evaluateLocking(ctx context.Context, g group, e *command.Evaluate, mode command.RowLock) ([]computed, error) {
 	e.View.Lock = w.tx.lockRequest(mode, command.LockWaits)
 	ctx, stop := lockTime(ctx, w.lockTime)
@@ -260,14 +266,15 @@ func (w *writing) evaluateLocking(ctx context.Context, g group, e *command.Evalu
 		return answers, nil
 	}
 	if got.Err != nil && got.Grant == (command.LockGrant{}) {
-		return nil, got.Err // nothing was locked, or read
+		return nil, got.Err // nothing was locked or read
 	}
 	w.evaluation.locks = got.Grant
 	return answers, w.tx.locked(g, w.items, mode, got.Grant)
 }
 
-// lockFound locks what a search has found to be written, where it was found: the cache may not know. again says that it was not locked
-// while it was searched for: it may have changed, and is to be looked at once more.
+// lockFound locks the objects that a range search found, in the partitions that returned them, since the directory
+// cache may not know their locations. again is true if some were not locked during the search. They may have
+// changed, so the search must be repeated.
 func (w *writing) lockFound(ctx context.Context, answers []computed) (again bool, err error) {
 	mode, locks := w.cmd.Kind.WriteLock(), &w.tx.locks
 	missing := job{tx: w.tx}
@@ -289,7 +296,7 @@ func (w *writing) lockFound(ctx context.Context, answers []computed) (again bool
 	return true, err
 }
 
-// request is what one partition is asked.
+// request builds the Evaluate request for one batch.
 func (w *writing) request(ctx context.Context, g group) (*command.Evaluate, error) {
 	cmd, err := w.part(ctx, g)
 	if err != nil {
@@ -301,14 +308,13 @@ func (w *writing) request(ctx context.Context, g group) (*command.Evaluate, erro
 		return e, err
 	}
 	for i := range cmd.Targets {
-		cmd.Targets[i].Unsure = false // it tells which are absent; nothing takes effect
+		cmd.Targets[i].Unsure = false // evaluation has no effect, and reports absent objects
 	}
 	e.View, err = w.tx.viewOf(ctx, g, cmd.Targets)
 	return e, err
 }
 
-// evaluate asks one partition; for key ranges as often as it takes to come through
-// them.
+// evaluate sends a request to one partition. For key ranges it repeats the call until the ranges are exhausted.
 func (w *writing) evaluate(ctx context.Context, from Snapshot, g group, e *command.Evaluate) []computed {
 	var out []computed
 	for {
@@ -318,7 +324,7 @@ func (w *writing) evaluate(ctx context.Context, from Snapshot, g group, e *comma
 			a.err = w.hold(ctx, a.got)
 		}
 		if a.err != nil {
-			return append(out, computed{group: g, err: a.err}) // without the answer, for which there may be no memory
+			return append(out, computed{group: g, err: a.err}) // drop the answer; there may be no memory for it
 		}
 		if a.got.Result == nil || len(a.got.Result.Rest) == 0 {
 			return append(out, a)
@@ -335,7 +341,8 @@ func (w *writing) evaluate(ctx context.Context, from Snapshot, g group, e *comma
 	}
 }
 
-// hold takes the memory of an answer before the next is asked for. Partitions answer side by side.
+// hold charges the memory of an answer before the next one is requested. It is called concurrently for different
+// partitions.
 func (w *writing) hold(ctx context.Context, got *command.Evaluation) error {
 	size := int64(len(got.Effects)) * effectBytes
 	for i := range got.Effects {
@@ -349,8 +356,8 @@ func (w *writing) hold(ctx context.Context, got *command.Evaluation) error {
 	return w.evaluation.held.Add(ctx, size)
 }
 
-// adopt keeps what the statement does, after everything that was read before was found
-// to be unchanged. One that fails has read as well: its client is told why.
+// bufferEffects validates the transaction's earlier reads and then adds the write's effects to the read/write set.
+// The reads of a failed write are also recorded, because its error reveals data to the client.
 func (w *writing) adopt(ctx context.Context, groups []group, answers []computed) error {
 	items := make(map[object.ID]*item, min(len(w.items), maxPresized))
 	for i := range w.items {
@@ -383,7 +390,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 				continue
 			}
 			if w.updates.matter && e.Kind == command.EffectPut {
-				if old := w.tx.print.Object(e.ID); old.Revision != 0 || old.Kind == command.EffectPut { // it is not new
+				if old := w.tx.print.Object(e.ID); old.Revision != 0 || old.Kind == command.EffectPut { // an update, not an insert
 					w.tx.print.Replace(e.ID)
 				}
 			}
@@ -395,7 +402,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 			}
 		}
 		w.f.wrote(a.group, a.got.Result)
-		_ = w.evaluation.held.Add(ctx, -rowsBytes(a.got.Result.Rows)) // the output holds them from now on
+		_ = w.evaluation.held.Add(ctx, -rowsBytes(a.got.Result.Rows)) // w.output accounts for these rows from now on
 		if err := w.keep(ctx, a.group, a.got.Result); err != nil {
 			return err
 		}
@@ -407,7 +414,7 @@ func (w *writing) adopt(ctx context.Context, groups []group, answers []computed)
 	return w.tx.keep(ctx)
 }
 
-// noteAnswer tells the transaction what a partition has read.
+// noteAnswer adds the objects and ranges that a partition read to the transaction's read set.
 func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.ID]*item) error {
 	if !a.group.more {
 		w.tx.told(a.group.part, &a.got.Changes)
@@ -418,7 +425,7 @@ func (w *writing) noteAnswer(ctx context.Context, a *computed, items map[object.
 		}
 		e := &a.got.Effects[n]
 		it := items[e.ID]
-		if it == nil { // found in a range
+		if it == nil { // found by a range search
 			it = &item{Target: command.Target{ID: e.ID}}
 			if _, own := w.tx.print.Own(e.ID); own {
 				continue

@@ -11,34 +11,34 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// constraints are those that a write of a table may break and that are about more than one row. A
-// statement with some is a transaction: behind what it writes come the entries of unique indexes, and
-// what foreign keys ask for, which is how PostgreSQL's triggers do it.
+// multiRowConstraints lists the global indexes and foreign keys that a write to a table affects. Such a write runs
+// in a transaction. Index entries are maintained and foreign keys enforced after the rows are written, like
+// PostgreSQL's triggers.
 type constraints struct {
 	table     *catalog.Table
 	indexes   []*catalog.Index
 	keys      []*catalog.ForeignKey
 	referrers []catalog.Referrer
-	// columns are those that partitions tell of each row, before and after; ascending.
+	// columns are the columns whose old and new values partitions return for each row, in ascending order.
 	columns []int
 }
 
-// rowChange is a row before a statement and after it; nil where there is none. It may end with the last column
-// that the constraints are about.
+// rowChange holds a row before and after a statement. old is nil for an insert and new is nil for a delete. The
+// slices may end after the last column that the constraints need.
 type rowChange struct{ old, new []datum.Datum }
 
-// keeps reports whether the row has had before the values that it has in some columns now.
+// hadValues reports whether the old row already had the given values in the given columns.
 func (c rowChange) keeps(columns []int, values []datum.Datum) bool {
 	before, had := valuesOf(c.old, columns)
 	return had && slices.EqualFunc(before, values, datum.Equal)
 }
 
-// constrained reports whether a plan writes a table in a way that concerns such constraints.
+// constrained reports whether the plan's write affects a global index or a foreign key.
 func (e *Execution) constrained() bool {
 	return e.constraintsOfRoot(e.plan.Executed().Root) != nil
 }
 
-// constraintsOfRoot is constraintsOf of a statement.
+// constraintsOfRoot calls constraintsOf for the table that a statement writes.
 func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
 	switch r := root.(type) {
 	case *plan.Insert:
@@ -51,13 +51,13 @@ func (e *Execution) constraintsOfRoot(root plan.Root) *constraints {
 	return nil
 }
 
-// constraintsOf are those that a write concerns; nil if there are none. Of an update that depends on what
-// it sets.
+// constraintsOf returns the multi-row constraints that a write affects, or nil if there are none. For an update,
+// the result depends on the assigned columns.
 func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set []command.Assignment) *constraints {
 	if len(t.ForeignKeys)+len(t.Referrers) == 0 && !hasEntries(t) || e.refills {
 		return nil
 	}
-	// Entries name rows by their keys.
+	// Index entries contain the row's primary key, so changing it affects every index.
 	rekeys := slices.ContainsFunc(set, func(s command.Assignment) bool { return slices.Contains(t.PrimaryKey, s.Column) })
 	used := make(map[int]bool)
 	touches := func(columns []int, always bool) bool {
@@ -75,7 +75,7 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 	}
 	triggers := !t.TriggersDisabled && !e.settings.NoTriggers
 	for i := range t.ForeignKeys {
-		// A row that mixes NULLs with values cannot be updated at all, as in PostgreSQL.
+		// As in PostgreSQL, a row that violates MATCH FULL by mixing NULLs and values cannot be updated at all.
 		if k := &t.ForeignKeys[i]; triggers && kind != command.Delete && touches(k.Columns, k.MatchFull && !k.Valid()) {
 			c.keys = append(c.keys, k)
 		}
@@ -101,7 +101,8 @@ func (e *Execution) constraintsOf(t *catalog.Table, kind command.WriteKind, set 
 	return c
 }
 
-// tell has partitions tell what the constraints are about, behind what the program returns.
+// requestColumns extends the write's projection, so that partitions also return the columns that the constraints
+// need.
 func (c *constraints) tell(w *writing, p command.Program) {
 	p.Project = slices.Clone(p.Project)
 	behind := len(c.table.Columns) + len(catalog.SystemColumns)
@@ -116,7 +117,7 @@ func (c *constraints) tell(w *writing, p command.Program) {
 	w.cmd.Program = command.EncodeProgram(&p)
 }
 
-// changes reads what partitions have told.
+// changes decodes the old and new rows that partitions returned because of requestColumns.
 func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, error) {
 	list := make([]rowChange, len(w.output.rows))
 	row := func(told []datum.Datum) []datum.Datum {
@@ -124,7 +125,7 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 		for n, i := range c.columns {
 			out[i] = told[n]
 		}
-		if out[c.table.PrimaryKey[0]].IsNull() { // there was none
+		if out[c.table.PrimaryKey[0]].IsNull() { // the row did not exist
 			return nil
 		}
 		return out
@@ -135,7 +136,7 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 		}
 		values, err := datum.DecodeTupleLong(ctx, w.output.rows[i].row, nil)
 		if err != nil || len(values) < w.output.told {
-			return nil, interrupted(ctx, internalError("a partition's row: %v", err))
+			return nil, interrupted(ctx, internalError("invalid row from partition: %v", err))
 		}
 		values = values[len(values)-w.output.told:]
 		if w.cmd.Kind == command.Delete {
@@ -150,9 +151,9 @@ func (c *constraints) changes(ctx context.Context, w *writing) ([]rowChange, err
 	return list, nil
 }
 
-// uphold does, behind writes, what the constraints want, or fails as they are broken. What is judged is
-// what the statement has made of the rows in the end. Foreign keys are left to upholdKeys: another write of the
-// statement may bring the parent, or take the children away.
+// enforceConstraints maintains global indexes after a write and fails on a unique violation. Only the final state
+// of the rows is checked. Foreign key checks are queued for enforceForeignKeys, because another write of the same
+// statement may still insert the parent or delete the children.
 func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowChange) error {
 	if len(changes) == 0 {
 		return nil
@@ -172,15 +173,15 @@ func (e *Execution) uphold(ctx context.Context, c *constraints, changes []rowCha
 	return nil
 }
 
-// uncheckedRows are changes whose foreign keys are still to be upheld.
+// pendingForeignKeyCheck is a set of row changes whose foreign keys have not been enforced yet.
 type uncheckedRows struct {
 	of      *constraints
 	changes []rowChange
 }
 
-// upholdKeys is uphold of foreign keys: those of the tables, and those that refer to them. It goes breadth first, as
-// PostgreSQL's queue of triggers does. Of each level the changes come first, then the refusals: rows that go as well are in
-// nobody's way.
+// enforceForeignKeys enforces the foreign keys from and to the modified tables. It works breadth first, like
+// PostgreSQL's trigger queue. At each level, actions that modify rows run before NO ACTION and RESTRICT checks, so
+// that rows deleted by a cascade cause no violation.
 func (e *Execution) upholdKeys(ctx context.Context) error {
 	changed, followed := false, false
 	for len(e.unchecked) > 0 {
@@ -200,7 +201,7 @@ func (e *Execution) upholdKeys(ctx context.Context) error {
 					return err
 				}
 			}
-			followed = followed || len(rows.of.referrers) > 0 // rows of later writes may have gone with their parents
+			followed = followed || len(rows.of.referrers) > 0 // cascades may have deleted rows of later writes
 		}
 	}
 	if changed && e.tx.single {
@@ -209,14 +210,14 @@ func (e *Execution) upholdKeys(ctx context.Context) error {
 	return nil
 }
 
-// defersKey reports whether a foreign key is checked later. A statement that is a transaction by itself defers one only
-// while its cascades go on.
+// defersKey reports whether the check of a foreign key is deferred. A statement that is its own transaction defers
+// it only until its cascades have finished.
 func (e *Execution) defersKey(k *catalog.ForeignKey) bool {
 	return e.tx.defers(k.OID, k.Deferrable, k.Deferred) || e.tx.single && k.Deferred && len(e.unchecked) > 0
 }
 
-// upholdKey sees to it that rows have their parents, now or when the foreign key is due. changed says that foreign keys may
-// have changed the rows since.
+// enforceForeignKey checks that the rows have parent rows, or queues the check if the key is deferred. changed is
+// true if referential actions may have modified the rows since they were written.
 func (e *Execution) upholdKey(ctx context.Context, rows uncheckedRows, k *catalog.ForeignKey, changed bool) error {
 	t, defers := rows.of.table, e.defersKey(k)
 	if !defers {

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// createDatabase makes a database with its schema public, which everybody may use, and which belongs to whoever owns
-// the database.
+// createDatabase creates a database and its schema public. The schema belongs to the database's owner, and every
+// role may use it.
 func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinitions) error {
 	if e.settings.Actor != nil {
 		if by := e.settings.Actor().Role; !by.Superuser && !by.CreateDB {
@@ -30,11 +30,11 @@ func (e *Execution) createDatabase(ctx context.Context, c *plan.ChangeDefinition
 		{Grantee: entry.Owner, Grantor: entry.Owner, Rights: catalog.SchemaClass.All()},
 		{Grantee: privilege.Public, Grantor: entry.Owner, Rights: privilege.Usage},
 	}
-	entry.Comments = []catalog.Comment{{Part: catalog.WholePart, Text: "standard public schema"}} // pg_dump would write that it has none
+	entry.Comments = []catalog.Comment{{Part: catalog.WholePart, Text: "standard public schema"}} // otherwise pg_dump emits a command to clear the comment
 	return e.changed(ctx, e.schema().ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}))
 }
 
-// changeSettings changes what sessions of a database begin with.
+// changeSettings changes the default settings for sessions of a database.
 func (e *Execution) changeSettings(ctx context.Context, changes []catalog.SettingChange) error {
 	if len(changes) == 0 {
 		return nil

@@ -14,42 +14,43 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A deferred constraint is checked when the transaction is committed. Until then the transaction keeps what was touched: of
-// a foreign key the keys that were referred to, or were lost; of a unique constraint the rows. What is checked is the state at
-// the end: a key is in order if it has a parent, or if no row refers to it; a row, if it has its entry. So what a savepoint has taken back
-// need not be forgotten. What was checked behind a savepoint is kept: that may take back what has put it in order.
+// A deferred constraint is checked at commit. Until then the transaction records the keys that were referenced or
+// removed (for a foreign key) or the rows that were written (for a unique constraint). The check looks only at the
+// final state. A key is valid if it has a parent row or no row references it, and a row is valid if it owns its
+// index entry. Records for writes that were rolled back to a savepoint are therefore harmless. Records that were
+// checked after a savepoint are kept, because a rollback may undo the write that made them valid.
 
-// deferredConstraint is a constraint with what is to be checked of it.
+// deferredConstraint holds the pending checks of one deferred constraint.
 type deferredConstraint struct {
 	table object.OID
 	keys  map[deferredKey]struct{}
 }
 
-// checkedConstraint is one that was found in order behind so many savepoints.
+// checkedConstraint is a deferred constraint that passed its check while the given number of savepoints existed.
 type checkedConstraint struct {
 	*deferredConstraint
 	id         object.OID
 	savepoints int
 }
 
-// deferredKey is a key of a foreign key, or a row of a unique constraint.
+// deferredKey identifies one pending check: a foreign key value, or a row of a unique constraint.
 type deferredKey struct {
 	values string    // an encoded tuple, in the order of the foreign key's columns
-	lost   bool      // its parent was deleted or changed
-	row    object.ID // of a unique constraint
-	entry  object.ID // that the row had; empty: none
+	lost   bool      // the parent row was deleted or its key changed
+	row    object.ID // set only for a unique constraint
+	entry  object.ID // the row's previous index entry; empty if it had none
 }
 
 func (k *deferredKey) size() int64 { return int64(len(k.values)+len(k.row)+len(k.entry)) + 96 }
 
-// constraintModes are what SET CONSTRAINTS has said. A value is not changed once it is in use, as
-// savepoints keep it.
+// constraintModes holds the effect of SET CONSTRAINTS. A value is immutable once in use, because savepoints keep
+// copies of it.
 type constraintModes struct {
-	all   *bool               // of all; nil: each is as it was defined
-	named map[object.OID]bool // said later than all
+	all   *bool               // set by SET CONSTRAINTS ALL; nil means each constraint's default
+	named map[object.OID]bool // per-constraint settings, which override all
 }
 
-// defers reports whether a constraint is checked later than at the end of the statement.
+// defers reports whether a constraint is currently deferred beyond the end of the statement.
 func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) bool {
 	if t.single || !deferrable {
 		return false
@@ -63,12 +64,13 @@ func (t *Transaction) defers(constraint object.OID, deferrable, deferred bool) b
 	return deferred
 }
 
-// later keeps something of a deferred constraint of table for its check. It takes the memory at once: each of many constraints keeps a copy.
+// deferCheck records a pending check of a deferred constraint. It charges the memory immediately, because each of
+// many constraints keeps its own copy of the key.
 func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint object.OID, key deferredKey) error {
 	t := e.tx
 	if len(t.deferred) == 0 {
 		t.deferred = make(map[object.OID]*deferredConstraint)
-		settings := *e.settings // those of the execution end with it
+		settings := *e.settings // copied, because e.settings is valid only until e is closed
 		t.deferredBy = &settings
 	}
 	d := t.deferred[constraint]
@@ -83,7 +85,7 @@ func (e *Execution) later(ctx context.Context, table *catalog.Table, constraint 
 	return t.keep(ctx)
 }
 
-// deferKey is later of the values of a foreign key.
+// deferKey records a pending check of one foreign key value.
 func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
 	tuple, err := datum.AppendTupleLong(ctx, nil, key.values)
 	if err != nil {
@@ -92,8 +94,8 @@ func (e *Execution) deferKey(ctx context.Context, child *catalog.Table, k *catal
 	return e.later(ctx, child, k.OID, deferredKey{values: string(tuple), lost: key.lost})
 }
 
-// SetConstraints is SET CONSTRAINTS: of some constraints, or of all where keys is nil. Those that are not
-// deferred any more are checked now.
+// SetConstraints implements SET CONSTRAINTS for the given constraints, or for all if keys is nil. Constraints that
+// become immediate are checked now.
 func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, deferred bool) error {
 	if t.failed != nil {
 		return t.failed
@@ -113,8 +115,8 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 	return t.checkDeferred(ctx, false)
 }
 
-// checkDeferred checks deferred constraints: all of them, or those that are not deferred any more. The table at the other end of a
-// foreign key may have been changed until then.
+// checkDeferred runs the pending checks of all deferred constraints, or, if all is false, of those that are no
+// longer deferred. It retries if the table at the other end of a foreign key has been altered.
 func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 	for round := 1; ; round++ {
 		table, err := t.checkDeferredOnce(ctx, all)
@@ -130,7 +132,7 @@ func (t *Transaction) checkDeferred(ctx context.Context, all bool) error {
 	}
 }
 
-// checkDeferredOnce returns an error with the table whose constraint it is about.
+// checkDeferredOnce is one attempt of checkDeferred. On error it also returns the table of the failing constraint.
 func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog.Table, error) {
 	for _, id := range slices.Sorted(maps.Keys(t.deferred)) {
 		d := t.deferred[id]
@@ -152,8 +154,9 @@ func (t *Transaction) checkDeferredOnce(ctx context.Context, all bool) (*catalog
 	return nil, nil
 }
 
-// checkBeforeRefill checks what is deferred of foreign keys whose columns are about to get other values, or types: the keys that
-// are kept would mean nothing then. It notes a check also where there are none, so that ROLLBACK TO forgets those of the new types.
+// checkBeforeRewrite runs the pending checks of foreign keys whose columns are about to get new values or types,
+// which would make the recorded keys meaningless. It records a check even if no key is pending, so that ROLLBACK TO
+// discards keys recorded with the new types.
 func (t *Transaction) checkBeforeRefill(ctx context.Context, keys []object.OID) error {
 	for _, id := range keys {
 		d := cmp.Or(t.deferred[id], &deferredConstraint{})
@@ -167,21 +170,22 @@ func (t *Transaction) checkBeforeRefill(ctx context.Context, keys []object.OID) 
 	return nil
 }
 
-// noteChecked notes that what was deferred of a constraint is in order.
+// noteChecked records that the pending checks of a constraint have passed.
 func (t *Transaction) noteChecked(id object.OID, d *deferredConstraint) {
 	delete(t.deferred, id)
 	t.checked = append(t.checked, checkedConstraint{d, id, t.print.Savepoints()})
 	t.releaseChecked(t.print.Savepoints())
 }
 
-// forget gives up the memory of what is not to be checked any more.
+// forget stops counting the memory of checks that are no longer needed.
 func (t *Transaction) forget(d *deferredConstraint) {
 	for key := range d.keys {
 		t.deferredBytes -= key.size()
 	}
 }
 
-// releaseChecked notes that so many savepoints are left. Without any, what was checked is done with.
+// releaseChecked adjusts the passed checks to the number of remaining savepoints. If none remains, it discards
+// them.
 func (t *Transaction) releaseChecked(savepoints int) {
 	if savepoints > 0 {
 		for i := len(t.checked) - 1; i >= 0 && t.checked[i].savepoints > savepoints; i-- {
@@ -195,8 +199,8 @@ func (t *Transaction) releaseChecked(savepoints int) {
 	t.checked = nil
 }
 
-// deferAgain has what was checked behind the newest of so many savepoints be checked once more. What was deferred behind
-// that check has been taken back.
+// deferAgain handles a rollback to the given savepoint: checks that passed after the savepoint become pending
+// again. Checks recorded after those are discarded, because their writes were rolled back.
 func (t *Transaction) deferAgain(savepoints int) {
 	for n := len(t.checked); n > 0 && t.checked[n-1].savepoints >= savepoints; n-- {
 		c := t.checked[n-1]
@@ -211,7 +215,7 @@ func (t *Transaction) deferAgain(savepoints int) {
 	}
 }
 
-// constraint finds a deferred constraint by its number; neither x nor k where it is gone.
+// constraint looks up a deferred constraint by OID. Both x and k are nil if it has been dropped.
 func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *catalog.Index, k *catalog.ForeignKey) {
 	in := t.Catalog().TableByOID(table)
 	if in == nil {
@@ -230,7 +234,7 @@ func (t *Transaction) constraint(id, table object.OID) (_ *catalog.Table, x *cat
 	return in, nil, nil
 }
 
-// checking makes an execution for a check of constraints between tables. The caller closes it.
+// newCheckExecution returns an execution for checking constraints on the given tables. The caller must close it.
 func (t *Transaction) checking(ctx context.Context, tables ...*catalog.Table) (*Execution, error) {
 	e := t.x.execution(ctx, &plan.Plan{Tables: tables}, t.deferredBy, t)
 	e.prepare()
@@ -241,7 +245,7 @@ func (t *Transaction) checking(ctx context.Context, tables ...*catalog.Table) (*
 	return e, nil
 }
 
-// checkParents checks the keys of a foreign key.
+// checkParents runs the pending checks of a foreign key, in batches.
 func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, d *deferredConstraint) error {
 	keys, err := sorted(ctx, maps.Keys(d.keys), func(a, b deferredKey) int { return cmp.Compare(a.values, b.values) })
 	if err != nil {
@@ -255,8 +259,8 @@ func (t *Transaction) checkParents(ctx context.Context, child *catalog.Table, k 
 	return nil
 }
 
-// checkKeys checks some keys of a foreign key. Most have a parent; for the others rows are looked for that
-// refer to them.
+// checkKeys checks one batch of foreign key values. Usually all have a parent row. For values without one, it
+// searches for rows that still reference them.
 func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, keys []deferredKey) error {
 	parent := t.Catalog().TableByOID(k.Parent)
 	e, err := t.checking(ctx, child, parent)
@@ -271,7 +275,7 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	for i, key := range keys {
 		values, err := datum.DecodeTupleLong(ctx, []byte(key.values), nil)
 		if err != nil || len(values) != len(k.Columns) {
-			return interrupted(ctx, internalError("a deferred key: %v", err))
+			return interrupted(ctx, internalError("invalid deferred key: %v", err))
 		}
 		list[i] = reference{values, key.lost}
 	}
@@ -287,8 +291,8 @@ func (t *Transaction) checkKeys(ctx context.Context, child *catalog.Table, k *ca
 	return nil
 }
 
-// refuseOrphans fails if rows refer to a key that no parent has. The parent is looked for first: that is
-// cheap, and rows that went with it are gone then.
+// rejectOrphans fails if any row references a key that has no parent row. It looks for the parent first, because
+// that is cheap, and because rows deleted together with the parent are gone by then.
 func (e *Execution) refuseOrphans(ctx context.Context, child *catalog.Table, k *catalog.ForeignKey, key reference) error {
 	if has, err := e.hasParent(ctx, child, k, key); has || err != nil {
 		return err

@@ -13,11 +13,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// The entries of a deferred unique constraint stay as they are until it is checked, as two rows may want the same one
-// meanwhile. No statement of the transaction looks rows up by them then.
+// The index entries of a deferred unique constraint are not updated until the constraint is checked, because two
+// rows may temporarily have the same key. Until then the transaction does not use the index for lookups.
 
-// deferEntries is keepEntries for a constraint that is deferred: it notes which rows have changed, and the entries that they
-// had.
+// deferEntries is the deferred variant of maintainIndexEntries. It records the changed rows and their previous
+// index entries.
 func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
 	n, err := newEntries(t, x)
 	if err != nil {
@@ -59,7 +59,7 @@ func (e *Execution) deferEntries(ctx context.Context, t *catalog.Table, x *catal
 	return nil
 }
 
-// rowID is the id of a row; empty where there is none.
+// rowID returns the object id of a row, or an empty id if row is nil.
 func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 	if row == nil {
 		return "", nil
@@ -71,8 +71,8 @@ func rowID(t *catalog.Table, row []datum.Datum) (object.ID, error) {
 	return plan.KeyOf(t, key)
 }
 
-// checkRows gives the rows of a deferred unique constraint their entries. All entries that are not those of their rows any more go
-// first.
+// checkRows checks a deferred unique constraint by updating the index entries of the changed rows. It deletes all
+// stale entries before it creates new ones.
 func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *catalog.Index, d *deferredConstraint) error {
 	e, err := t.checking(ctx, table)
 	if err != nil {
@@ -88,7 +88,8 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 		if err := look(ctx, len(rows)); err != nil {
 			return err
 		}
-		// What a savepoint has taken back is not locked any more. A table that was written anew has all its entries.
+		// Skip rows that were rolled back to a savepoint, which are no longer locked, and rows of a rewritten
+		// table, which already has all its entries.
 		if _, own := t.print.Own(k.row); !own || k.row.Table() != table.ID {
 			continue
 		}
@@ -134,14 +135,14 @@ func (t *Transaction) checkRows(ctx context.Context, table *catalog.Table, x *ca
 	return nil
 }
 
-// dropStale deletes those of some entries that their rows do not have any more, of the rows that the transaction has written: others
-// see to theirs.
+// dropStale deletes those of the given index entries that no longer match their row. It considers only rows written
+// by this transaction; other transactions maintain their own entries.
 func (e *Execution) dropStale(ctx context.Context, n *entries, ids []object.ID) error {
 	there, err := e.owners(ctx, n, ids)
 	if err != nil {
 		return err
 	}
-	of := make(map[object.ID]object.ID, len(there)) // rows, by entry
+	of := make(map[object.ID]object.ID, len(there)) // maps entry id to row id
 	for id, read := range there {
 		row, err := n.rowOf(read)
 		if err != nil {

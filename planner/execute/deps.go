@@ -13,338 +13,329 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// Dependencies are what the executor calls. All are safe for use from several
-// goroutines. Errors: an error with a *pgerror.Error in its chain is told to the
-// client with that SQLSTATE, any other one is XX000 (from Directory: 40001) and
-// only logged, except where a method says otherwise. Every method that takes a ctx returns soon
-// after it ended.
+// Dependencies are the services that the executor calls. All must be safe for concurrent use, and every method that
+// takes a context must return soon after the context ends.
+//
+// Unless a method says otherwise, an error that wraps a *pgerror.Error is sent to the client with that SQLSTATE.
+// Any other error is only logged, and the client gets XX000 (40001 for errors from Directory).
 type Dependencies struct {
 	Catalog   Catalog
 	Directory Directory
 	Schema    Schema
 	Mover     Mover
 	Sequences Sequences
-	// Draft begins the schema changes of a transaction; nil: there are none in transactions.
+	// BeginCatalogTxn starts the catalog transaction that buffers a transaction's DDL. If it is nil, DDL is not
+	// allowed in transactions.
 	Draft func(object.TransactionID, object.RoleID) Draft
-	// Await hears that a transaction waits for another one, which has a table for itself. 40P01: that
-	// waits, over others, for it. nil: nobody looks.
+	// Await reports that waiter is waiting for holder, which holds a table exclusively. It returns 40P01 if that
+	// completes a deadlock. If it is nil, these deadlocks are not detected.
 	Await func(ctx context.Context, waiter, holder object.TransactionID) error
-	// ClaimTables is Executor.ClaimTables of all nodes, as far as they answer; nil: there is only this one.
+	// ClaimTables calls Executor.ClaimTables on all reachable nodes. If it is nil, this is the only node.
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
 	Partitions  Partitions
 	Policies    Policies
-	// Founder creates objects where a policy wants them in one round; nil: it takes two.
+	// AtomicCreator assigns locations and creates objects in one round trip. If it is nil, that takes two.
 	Founder Founder
-	// Trace hears what commands touch; nil: nobody does.
+	// Trace records the objects that commands access. It may be nil.
 	Trace Trace
-	// Status serves schema ssmr; nil fields of what it returns are NULL.
+	// Status provides the tables of schema ssmr. Nil fields in its results become NULL.
 	Status status.Source
-	// Clock gives the time of now() and of time-outs; nil is the system's.
+	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.
 	Clock Clock
 }
 
 // Catalog is the node's copy of the oracle's catalog.
 type Catalog interface {
-	// Catalog returns the newest snapshot that the node has. It never blocks and
-	// never returns nil; before the node has heard of the oracle the snapshot is
-	// empty.
+	// Catalog returns the node's latest catalog snapshot. It never blocks and never returns nil. The snapshot is
+	// empty until the node has heard from the oracle.
 	Catalog() *catalog.Snapshot
-	// Refresh returns when Catalog returns a snapshot that is at least as new as
-	// the oracle's catalog was when Refresh was called (linearizable).
+	// Refresh waits until Catalog is at least as new as the oracle's catalog was when Refresh was called (a
+	// linearizable read).
 	Refresh(ctx context.Context) error
-	// RefreshPlaces is Refresh as far as partitions and slots are concerned. It does not wait for
-	// transactions that are being committed and change the catalog, so they can call it.
+	// RefreshPlaces is like Refresh, but covers only partitions and slots. It does not wait for DDL transactions
+	// that are committing, so these can call it.
 	RefreshPlaces(ctx context.Context) error
-	// Current is Refresh where the node has not heard of the oracle for some seconds:
-	// so long may a role do on it what another node has forbidden.
+	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. That is how long a
+	// privilege revoked on another node may remain usable on this one.
 	Current(ctx context.Context) error
-	// AwaitInstalled waits, for a short time at most, until all partitions have the descriptors of Catalog.
-	// It costs nothing while that has not changed.
+	// AwaitInstalled waits, for a short time at most, until all partitions have the descriptors in Catalog. It
+	// returns immediately if the catalog has not changed.
 	AwaitInstalled(ctx context.Context)
 }
 
-// Directory says where objects live: the node's cache, and behind it the oracle.
+// Directory maps objects to partitions, using the node's cache backed by the oracle.
 type Directory interface {
-	// Lookup asks the cache only. It is on the path of every statement: it does
-	// not block, and does not allocate. For an object of a static table a hit
-	// is an exception; a miss means its home, as far as the node knows.
+	// Lookup consults only the cache. Every statement calls it, so it must not block or allocate. For a static
+	// table, a hit is an object that is away from its home partition, and a miss means that the object is at home
+	// as far as this node knows.
 	Lookup(id object.ID) (catalog.Located, bool)
-	// Locate answers for each id, in their order, from the cache or from the
-	// oracle (one call for all that the cache lacks). An answer of the oracle is
-	// never older than the call. A zero Location with Cached false is final: the
-	// directory had no entry at a moment since the call began.
+	// Locate returns the location of each id, in order. Cache misses are fetched from the oracle in one call, and
+	// the oracle's answers are never older than that call. A zero Location with Cached false is final: the
+	// directory had no entry at some point during the call.
 	Locate(ctx context.Context, ids []object.ID) ([]catalog.Located, error)
-	// Confirm is Locate past the cache: the oracle's leader answers, linearizably.
-	// The cache learns the answers.
+	// Confirm is like Locate, but bypasses the cache and does a linearizable read on the oracle's leader. It
+	// updates the cache with the answers.
 	Confirm(ctx context.Context, ids []object.ID) ([]catalog.Located, error)
-	// Assign gives ids without a location one; ids that have one keep it. The
-	// answers are the locations that stand, in the order of the assignments. It
-	// is idempotent: after an error it may be called again. An error with SQLSTATE
-	// 40001 means that a partition must not get an id, by limits that the node may not know
-	// yet, or that the table is being changed, or is gone: places are chosen anew with the
-	// newest catalog, or the statement is planned anew.
+	// Assign gives a location to each id that has none; other ids keep their location. It returns the resulting
+	// locations in the order of the assignments. It is idempotent and may be retried after an error.
+	//
+	// SQLSTATE 40001 means that the table is being altered or was dropped, or that a partition may not receive an
+	// id because of limits that this node may not know yet. The caller then chooses partitions again with the
+	// latest catalog, or replans the statement.
 	Assign(ctx context.Context, assignments []catalog.Assignment) ([]object.Location, error)
-	// Learn takes what a partition said of objects that it does not own. An
-	// older version than the cache has is ignored. A zero location is not learnt.
+	// Learn updates the cache with a partition's redirects for objects that it does not own. Zero locations, and
+	// versions older than the cached one, are ignored.
 	Learn(redirects []command.Redirect)
-	// Release says that a partition has deleted these objects, so that their
-	// directory entries may be given up. It does not block; what does not fit in
-	// its queue is dropped, and swept by the oracle some day.
+	// Release reports that a partition has deleted these objects, so that their directory entries can be dropped.
+	// It does not block. Ids that do not fit in its queue are discarded, and the oracle's sweep removes their
+	// entries eventually.
 	Release(ids []object.ID)
-	// History returns the places that an object has had, oldest first, as far as they
-	// are kept; empty where the directory has no entry. Linearizable.
+	// History returns the retained placement history of an object, oldest first. It is empty if the directory has
+	// no entry. The read is linearizable.
 	History(ctx context.Context, id object.ID) ([]catalog.Placed, error)
 }
 
-// Schema changes tables. Each method returns when the oracle has logged the
-// change, all partitions have it, and Catalog of this node shows it. A method
-// that fails with 40001 changed nothing, because the table's version is not
-// current any more: the statement is planned anew. Other SQLSTATEs (42P07,
-// 23502, 23514, ...) are for the client, and say that nothing changed. If ctx
-// ended or the oracle was lost meanwhile, the error is 40003, and the change may
-// still be completed.
+// Schema executes DDL outside transactions. Each method returns once the oracle has logged the change, all
+// partitions have it, and this node's Catalog shows it.
+//
+// SQLSTATE 40001 means that nothing changed because the table's version is outdated, and the statement is
+// replanned. Other SQLSTATEs (42P07, 23502, 23514, ...) are for the client, and also mean that nothing changed. If
+// ctx ends or the oracle becomes unreachable, the error is 40003 and the change may still complete.
 type Schema interface {
 	SchemaChanges
-	// ChangePolicy makes, replaces or drops a policy that is a program; ChangePartition
-	// replaces the limits of a partition. 2BP01: a table is placed by it. Partitions do
-	// not have to know of either.
+	// ChangePolicy creates, replaces or drops a placement policy plugin. It fails with 2BP01 if a table uses the
+	// policy. ChangePartition replaces the limits of a partition. Neither change has to reach the partitions.
 	ChangePolicy(ctx context.Context, change catalog.PolicyChange) error
 	ChangePartition(ctx context.Context, change catalog.PartitionChange) error
 }
 
-// SchemaChanges are those that can be a part of a transaction.
+// TransactionalDDL contains the schema changes that can be part of a transaction.
 type SchemaChanges interface {
-	// CreateTable makes a table and returns its descriptor. created is false where
-	// it existed and IfNotExists excused it.
+	// CreateTable creates a table and returns its descriptor. created is false if the table already existed and
+	// IfNotExists was set.
 	CreateTable(ctx context.Context, spec catalog.TableSpec) (t *catalog.Table, created bool, err error)
 	AlterTable(ctx context.Context, change catalog.Change) (*catalog.Table, error)
-	// ChangeDefinitions makes and replaces sequences and their like, all or none.
+	// ChangeDefinitions atomically creates and replaces sequences and similar catalog objects.
 	ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error
-	// Drop removes tables, schemas and definitions, all or none.
+	// Drop atomically removes tables, schemas and definitions.
 	Drop(ctx context.Context, drop catalog.Drop) error
 	TruncateTables(ctx context.Context, truncate catalog.Truncate) error
-	// ChangeRoles makes, replaces and removes roles, all or none.
+	// ChangeRoles atomically creates, replaces and removes roles.
 	ChangeRoles(ctx context.Context, change catalog.RoleChange) error
-	// ChangeSchema makes a schema, or renames one.
+	// ChangeSchema creates or renames a schema.
 	ChangeSchema(ctx context.Context, change catalog.SchemaChange) error
-	// ChangeEntries replaces owners and access control lists, all or none.
+	// ChangeEntries atomically replaces owners and access control lists.
 	ChangeEntries(ctx context.Context, change catalog.EntryChange) error
 }
 
-// Draft is the catalog as a transaction has changed it. Its changes have the errors of Schema's, but nobody else sees them before the transaction is committed, and a change waits while
-// other transactions have what it is about. It belongs to one goroutine. It ends with a Prepare that
-// is alone, with Commit, Rollback or Abandon; Rollback is harmless after these.
+// CatalogTxn holds the uncommitted catalog changes of a transaction. Its DDL methods return the same errors as
+// those of Schema. The changes are invisible to other sessions until commit, and a change blocks while another
+// transaction holds the affected catalog objects.
+//
+// A CatalogTxn is not safe for concurrent use. It ends with Commit, Rollback, Abandon, or Prepare with alone set.
+// Calling Rollback after that is harmless.
 type Draft interface {
 	SchemaChanges
-	// Sequences are those that the transaction sees.
+	// Sequences gives access to the sequences that are visible to the transaction.
 	Sequences
-	// Catalog is the newest catalog of the node with the changes laid over it.
+	// Catalog returns the node's latest catalog, overlaid with the uncommitted changes.
 	Catalog() *catalog.Snapshot
-	// Own is the newest descriptor of a table that nobody else can use before the transaction ends;
-	// nil for others. It may not be in Catalog any more.
+	// Own returns the latest descriptor of a table that the transaction holds exclusively, or nil for any other
+	// table. The table may no longer be in Catalog.
 	Own(id object.TableID) *catalog.Table
-	// Changed reports whether there are changes.
+	// Changed reports whether there are uncommitted changes.
 	Changed() bool
-	// Bytes is about what the changes take in memory.
+	// Bytes returns the approximate memory size of the changes.
 	Bytes() int64
-	// Failed is why the transaction cannot be committed any more, where that is so: 40001.
+	// Failed returns a 40001 error if the transaction can no longer commit, and nil otherwise.
 	Failed() error
-	// Mark says how far the changes have come. Undo takes back those since a Mark; it is the one that
-	// it returns from then on.
+	// Mark returns the current position in the list of changes. Undo rolls back the changes made since a mark, and
+	// returns a new mark that replaces the old one.
 	Mark() int
 	Undo(mark int) int
-	// Prepare makes sure that the changes can be published. With alone they are, and the transaction
-	// is committed. Otherwise it is if the object that catalog.Decision names is created, in the table
-	// that is returned, together with all that it writes. An error other than 40003 says that it
-	// is not committed.
+	// Prepare ensures that the changes can be published. If alone is true, it also publishes them, which commits
+	// the transaction. Otherwise it returns a decision table. The transaction then commits by creating the object
+	// that catalog.Decision names in that table, atomically with its other writes. Any error other than 40003 means
+	// that the transaction is not committed.
 	Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error)
-	// Commit publishes the changes of a transaction that is committed.
+	// Commit publishes the changes after the transaction has committed.
 	Commit(ctx context.Context)
-	// Rollback gives the changes up. It does not wait.
+	// Rollback discards the changes. It does not wait.
 	Rollback()
-	// Abandon is for who does not know whether the transaction is committed: the oracle finds out.
+	// Abandon is called if the outcome of the transaction is unknown. The oracle then resolves it.
 	Abandon()
 }
 
-// Mover moves objects.
+// Mover moves objects between partitions.
 type Mover interface {
-	// Move has objects moved, and returns when all that can be is, with what
-	// became of each in the request's order. At most MaxMoveBatch ids. When ctx
-	// ends before, moves that the oracle has logged go on: the error says 40003.
-	// MoveUnknown in a result is an object whose move failed and may be tried again.
+	// Move moves up to MaxMoveBatch objects. It waits until all possible moves are done, and returns one result per
+	// object in request order. If ctx ends earlier, the error is 40003 and moves that the oracle has logged
+	// continue. A MoveUnknown result means that the object's move failed and may be retried.
 	Move(ctx context.Context, request catalog.MoveRequest) ([]catalog.MoveResult, error)
 }
 
-// MaxMoveBatch is the most ids that the executor puts in one MoveRequest.
+// MaxMoveBatch is the maximum number of ids that the executor puts in one MoveRequest.
 const MaxMoveBatch = 512
 
-// Sequences gives out blocks of the values of sequences. 42P01: there is none of the number.
+// Sequences allocates blocks of sequence values. Its methods fail with 42P01 if no sequence has the given OID.
 type Sequences interface {
-	// AllocateSequence reserves values for this node alone, at most count and at least one. Values that
-	// are not used are gaps. 2200H: there are none left.
+	// AllocateSequence reserves between 1 and count values for this node. Unused values become gaps. It fails with
+	// 2200H if the sequence is exhausted.
 	AllocateSequence(ctx context.Context, sequence object.OID, count int) (catalog.Block, error)
-	// RestartSequence sets where a sequence stands. When it returns, no node gives out a value that it
-	// had reserved before.
+	// RestartSequence sets the position of a sequence. After it returns, no node uses a value that it had reserved
+	// earlier.
 	RestartSequence(ctx context.Context, sequence object.OID, to catalog.Position) error
-	// SequencePosition tells where a sequence stands. What other nodes have reserved counts as given out.
+	// SequencePosition returns the position of a sequence. Values reserved by other nodes count as used.
 	SequencePosition(ctx context.Context, sequence object.OID) (catalog.Position, error)
 }
 
-// Partitions sends commands to the leaders of partitions. Its methods find the
-// leader, and try again while there is none, until ctx ends. What a partition
-// says is data (a Refusal, an Err in the result); an error means that there is no
-// answer.
+// Partitions sends commands to partition leaders. Its methods find the leader, and retry until ctx ends while there
+// is none. A partition's rejection or failure is part of the result (Refusal, Err). A Go error means that no answer
+// was received.
 type Partitions interface {
-	// Write has a command executed, at most once for each call however often it is
-	// sent. An error with SQLSTATE 40001, 55P03 or 57P03 in its chain means that it was not
-	// executed and will not be; with any other error that is unknown.
+	// Write executes a command at most once per call, even if it has to be resent. An error that wraps SQLSTATE
+	// 40001, 55P03 or 57P03 means that the command was not and will not be executed. After any other error the
+	// outcome is unknown.
 	Write(ctx context.Context, p object.PartitionID, w *command.Write) (*command.Result, error)
-	// Read begins a read. The chunk's Cursor, if it is not zero, continues it; it
-	// must be read to its end or closed.
+	// Read starts a read. If the chunk's Cursor is not zero, there are more rows, and the cursor must be read to
+	// the end or closed.
 	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error)
-	// Next continues a read. The cursor is lost with the node that holds it, or
-	// after some idle time: SQLSTATE 40001 (start the statement over).
+	// Next continues a read. It fails with SQLSTATE 40001 if the cursor was lost because its node failed or it was
+	// idle for too long. The statement must then be restarted.
 	Next(ctx context.Context, p object.PartitionID, c command.Cursor) (*command.Chunk, error)
-	// CloseCursor ends a read early. It does not wait for the answer; cursors that
-	// are not closed are by their idle time.
+	// CloseCursor ends a read early, without waiting for an answer. Cursors that are not closed expire after an
+	// idle timeout.
 	CloseCursor(p object.PartitionID, c command.Cursor)
-	// Execute has another command executed: *command.InstallTable, *command.BuildIndex. A nil error
-	// means that it was.
+	// Execute executes a *command.InstallTable or *command.BuildIndex. A nil error means that the command was
+	// executed.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)
 
-	// Transact has parts executed, all or none, at one instant. It is committed where
-	// all votes, which are in the order of the parts, are yes. Where one is not, nothing
-	// took effect in any partition, and nothing will. Locks of other transactions it
-	// deals with itself; what a vote refuses for another reason, fails or finds in
-	// conflict is the caller's; one that is refused as Aborted beside others is of a
-	// partition that was not asked to the end. A Write with Spans is executed as a whole, whatever its
-	// size. Errors are as of Write; 55P03 where ctx ended with a cause (context.Cause) of that
-	// SQLSTATE, as ErrLockTimeout is: it was not executed.
+	// Transact executes the parts of a transaction atomically, and returns one vote per part, in order. The
+	// transaction is committed if all votes are yes. Otherwise it has no effect in any partition, now or later.
+	//
+	// Transact itself handles locks held by other transactions. The caller handles all other rejections, failures
+	// and conflicts. If there are other negative votes, a vote rejected as Aborted comes from a partition whose
+	// prepare was cut short. A Write with Spans is executed completely, regardless of its size.
+	//
+	// Errors are the same as for Write. If ctx ends with a cause of SQLSTATE 55P03, such as ErrLockTimeout, the
+	// error is 55P03 and the transaction was not executed.
 	Transact(ctx context.Context, t *command.Transaction) ([]*command.Vote, error)
-	// Evaluate computes what a Write would do in the newest state, or that of the
-	// View. It waits for transactions that have staged changes of its objects.
+	// Evaluate computes the effects that a Write would have on the latest state, or on the state given by its View.
+	// It waits for transactions that have staged changes to the same objects.
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error)
-	// Near reports whether this node answers for a partition, as far as it knows: a short question takes less time than to
-	// have another goroutine ask it.
+	// Near reports whether this node is believed to serve the partition itself. If so, a short request is faster
+	// inline than on another goroutine.
 	Near(p object.PartitionID) bool
-	// Validate compares what a transaction has read with the newest state. It changes and locks nothing.
+	// Validate compares a transaction's read set with the latest state. It neither changes nor locks anything.
 	Validate(ctx context.Context, p object.PartitionID, v *command.Validate) (*command.Validation, error)
-	// Snapshot pins the state of partitions at one instant: one between the call
-	// and its return, at which everything that was acknowledged before the call is in
-	// it. It must be closed. It is lost with a node that holds a part of it, or
-	// after some idle time: its calls fail with 40001 then.
+	// Snapshot pins the state of the given partitions at one instant during the call. The state includes all writes
+	// acknowledged before the call. The snapshot must be closed. It is lost if a node that holds part of it fails,
+	// or after an idle timeout, and its methods then fail with 40001.
 	Snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error)
-	// NewTransaction names a session's transaction, for its locks: Lock, and Read and Evaluate
-	// with View.Lock. Partitions keep them in their leaders' memory.
+	// NewTransaction returns a new id under which a session's transaction takes locks, through Lock or through Read
+	// and Evaluate with View.Lock. The locks are kept in the memory of the partition leaders.
 	NewTransaction() object.TransactionID
-	// Lock locks objects, or ranges, for a transaction. It waits until ctx ends.
+	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
 	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockAnswer, error)
-	// UnlockObjects gives up some locks of a transaction that goes on. It waits until they are,
-	// or nearly so: what the transaction locks next it keeps.
+	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least
+	// until the release cannot affect locks that the transaction takes afterwards.
 	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID)
-	// Unlock gives up all locks of a transaction. It does not wait.
+	// Unlock releases all locks of a transaction. It does not wait.
 	Unlock(owner object.TransactionID)
 }
 
-// Snapshot is the state of several partitions at one instant. Its methods may be
-// called from several goroutines.
+// Snapshot is the state of several partitions at one instant. It is safe for concurrent use.
 type Snapshot interface {
-	// Read and Evaluate are those of Partitions, of this state; they set what View
-	// says of pins, included transactions and outgoing moves. Cursors of chunks are
-	// continued with Partitions.Next.
+	// Read and Evaluate are like the methods of Partitions, but use the snapshot's state. They fill in the View's
+	// fields for pinned states, included transactions and outgoing moves. Use Partitions.Next to continue a chunk's
+	// cursor.
 	Read(ctx context.Context, p object.PartitionID, r *command.Read) (*command.Chunk, error)
 	Evaluate(ctx context.Context, p object.PartitionID, e *command.Evaluate) (*command.Evaluation, error)
-	// Keep has the state kept until Close though nobody reads from it, but no longer than
-	// most: its calls fail with 72000 then.
+	// Keep retains the snapshot until Close even if it is idle, but no longer than the given duration. After that
+	// its methods fail with 72000.
 	Keep(most time.Duration)
-	// Close lets the state go. It does not wait. Open cursors stay.
+	// Close releases the snapshot without waiting. Open cursors remain valid.
 	Close()
 }
 
-// Policies asks placement policies.
+// PlacementPolicies calls the placement policies of tables.
 type Policies interface {
-	// Place chooses a partition for each object of a table that is not static, in
-	// one call for a statement. What it answers has been checked: each partition
-	// exists and may get the object (catalog.Rules, catalog.PartitionLimits). Where the
-	// policy does not answer, or not rightly, the table's fall-back does. Place bounds its
-	// own time. 55000: there is no partition that may get the objects.
+	// Place chooses a partition for each object of a table that is not static. It is called once per statement. The
+	// result is already checked: each partition exists and may receive the object (catalog.Rules,
+	// catalog.PartitionLimits). If the policy gives no valid answer, the table's fallback policy is used. Place
+	// applies its own timeout. It fails with 55000 if no partition may receive the objects.
 	Place(ctx context.Context, request PlaceRequest) (Places, error)
-	// ReplaceColumns are the columns, as indexes, whose update makes the table's
-	// policy be asked again; nil as a rule. It is on the path of every update: it does not
-	// block.
+	// RelocateColumns returns the indexes of the columns whose update requires asking the table's policy again. It
+	// is usually nil. Every update calls it, so it must not block.
 	ReplaceColumns(t *catalog.Table) []int
-	// Replace asks where objects are to live that have changed: Current and Bytes are
-	// set, Rows are those after the update. A policy that fails lets them stay.
+	// Relocate asks the policy where updated objects belong. The request has Current and Bytes set, and Rows holds
+	// the updated rows. If the policy fails, the objects stay in place.
 	Replace(ctx context.Context, request PlaceRequest) (Places, error)
-	// Allowed reports whether a partition may get objects of a table that take about so
-	// many bytes; if not, the error (55000) says why.
+	// Allowed checks that a partition may receive objects of a table with about the given total size. If not, it
+	// returns a 55000 error with the reason.
 	Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error
-	// Check starts the program of a policy that is to be made or changed, beside the
-	// one that runs, and has it accept the tables that are placed by it. The error is for
-	// the client.
+	// Check starts the plugin of a new or changed policy alongside the running one, and verifies that it accepts
+	// the tables that use the policy. The error is meant for the client.
 	Check(ctx context.Context, policy catalog.Policy) error
 }
 
-// Places is what a policy answers.
+// PlacementResult is a placement policy's answer to a PlacementRequest.
 type Places struct {
-	Partitions []object.PartitionID // in the order of the request
-	Reasons    []string             // of each; nil: none
-	// Policy and Version are who chose: the table's policy, or its fall-back.
+	Partitions []object.PartitionID // one per object, in request order
+	Reasons    []string             // one per object; nil if the policy gave no reasons
+	// Policy and Version identify the policy that chose: the table's own or its fallback.
 	Policy  string
 	Version string
-	// Notice is for the client: why the fall-back has chosen; empty: it has not.
+	// Notice explains to the client why the fallback policy was used. It is empty if it was not used.
 	Notice string
 }
 
-// PlaceRequest is what a policy is asked about.
+// PlacementRequest asks a placement policy to choose partitions for objects of one table.
 type PlaceRequest struct {
 	Table *catalog.Table
-	// Rows hold for each object a value for each of Table.Columns.
+	// Rows has one row per object, with a value for each of Table.Columns.
 	Rows [][]datum.Datum
-	// Homes are the partitions that the static rule would give.
+	// Homes are the partitions that static placement would choose.
 	Homes []object.PartitionID
-	// Current are the partitions that the objects live in, where they are not new;
-	// nil where they are.
+	// Current are the partitions that store the objects now. It is nil for new objects.
 	Current []object.PartitionID
-	// Bytes is what they take, nil where they are new.
+	// Bytes are the sizes of the objects. It is nil for new objects.
 	Bytes []int64
-	// DryRun says that nothing will be done with the answer. Shifts is what the
-	// same dry run was told before: by how much partitions would grow.
+	// DryRun is true if the answer will not be acted on. Shifts is the number of bytes by which each partition
+	// would grow as a result of earlier answers in the same dry run.
 	DryRun bool
 	Shifts map[object.PartitionID]int64
 	// Hint is the session's setting ssmr.hint.
 	Hint string
-	// Memory holds what the policy is told, while it is asked; nil: no bound.
+	// Memory is charged for the data sent to the policy during the call. If it is nil, there is no limit.
 	Memory *memory.Hold
 }
 
-// Trace hears what commands touch, for simulations of policies.
+// AccessTracer records the objects that commands access, for simulating placement policies.
 type Trace interface {
-	// Touched is told once of each statement outside of transactions, and of each
-	// transaction, that took effect: the first 65,536 touches of it. It does not block, and
-	// keeps nothing of touches. A row of INSERT ... ON CONFLICT is told as created, whatever
-	// was there; an update or a delete of keys may have found none of some.
+	// Touched is called once for each transaction or standalone statement that took effect, with its first 65,536
+	// accesses. It must not block or retain the slice. A row of INSERT ... ON CONFLICT is reported as created even
+	// if it existed. An update or delete by key may report objects that did not exist.
 	Touched(touches []Touch)
 }
 
-// Touch is an object, or a range of a table, that a command has touched.
+// ObjectAccess describes a command's access to one object or key range.
 type Touch struct {
 	Table *catalog.Table
-	ID    object.ID // empty: a range
-	// Span is the range; zero: all of the table.
+	ID    object.ID // empty for a key range
+	// Span is the key range. The zero value means the whole table.
 	Span command.Span
 	Kind TouchKind
-	// Values are those of a created object, one for each of Table.Columns. Of an updated
-	// one they are those of the columns in Set: what the statement sets them to, where
-	// it says that itself.
+	// For a created object, Values has one value for each of Table.Columns. For an updated object, it has the new
+	// values of the columns in Set, which are only those that the statement sets independently of the row.
 	Values []datum.Datum
-	Set    []int // indexes of columns, of an update
+	Set    []int // column indexes; only for an update
 }
 
-// TouchKind is what was done to what was touched.
+// AccessKind is the operation of an ObjectAccess.
 type TouchKind uint8
 
-// The kinds.
+// The values of AccessKind.
 const (
 	TouchRead TouchKind = iota
 	TouchCreate
@@ -352,7 +343,7 @@ const (
 	TouchDelete
 )
 
-// Clock tells the time.
+// Clock provides the current time.
 type Clock interface {
 	Now() time.Time
 }

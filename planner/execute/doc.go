@@ -1,167 +1,159 @@
-// Package execute runs plans: it turns them into commands to partitions, follows
-// objects to where they live, and streams rows to whoever pulls them.
+// Package execute runs query plans. It turns a plan into commands for partitions, routes each command to the
+// partition that stores its objects (rows and global index entries), and streams result rows to the caller.
 //
 //	executor, err := execute.New(execute.Config{}, execute.Dependencies{...})
 //	defer executor.Close()
-//	e, err := executor.Start(ctx, plan, params, settings, nil) // writes are done now
+//	e, err := executor.Start(ctx, plan, params, settings, nil) // executes any writes
 //	for {
-//		row, ok, err := e.Next(ctx) // valid until the next call
-//		...
+//	    row, ok, err := e.Next(ctx) // row is valid until the next call
+//	    ...
 //	}
 //	e.Close()
 //
-// On ErrReplan the caller makes the plan anew from a fresh catalog and starts
-// again; on ErrRestart it starts again. Both come only while nothing has taken
-// effect and no row was given out; in a transaction as well.
+// On ErrReplan, the caller must plan the statement again with a fresh catalog and restart it. On ErrRestart, the
+// caller restarts the same plan. Both errors are returned only if the statement has had no effect and has returned
+// no row. This also applies inside a transaction:
 //
 //	tx := executor.Begin(execute.TransactionOptions{})
 //	e, err := executor.Start(ctx, plan, params, settings, tx) // and so on
-//	err = tx.Commit(ctx)                                      // or tx.Rollback()
+//	err = tx.Commit(ctx) // or tx.Rollback()
 //
-// Executions of a transaction are closed before it ends.
+// Close all executions of a transaction before ending the transaction.
 //
-// # Objects that are named by their keys
+// # Access by primary key
 //
-// A job holds an item for each object and goes in rounds: locate (a static
-// table's home follows from the catalog, unless the node's cache knows of an
-// exception; other tables ask cache and oracle), send to each partition what is
-// believed to be there, take the answers. What a partition refuses because it
-// lives elsewhere goes into the next round with the new location; where the
-// partition does not know, or says something older than what was believed, the
-// oracle's leader is asked. An object that a partition has no value of is
-// believed to be absent where its location came from the static rule or from the
-// oracle just now; where it came from the cache the oracle has to confirm it
-// first. Rounds and waiting are bounded (Config.MaxRounds, Config.Patience); then
-// the error is 40001.
+// An objectRouter tracks each object that a statement addresses by key, and works in rounds. Each round locates the
+// objects, sends one batch to each partition, and processes the responses. In a table with static placement, an
+// object is in its home partition, which is computed from the key, unless the node's directory cache holds an
+// exception. For other tables the router asks the cache and then the oracle.
 //
-// All objects of a statement are seen at one instant. Those of one partition are read
-// from its newest state; those of several from a snapshot (Partitions.Snapshot), and
-// all of them again, from another one, where one of them turns out to live elsewhere.
+// A partition rejects objects that it does not own, and the next round sends them to their new location. If the
+// partition does not know that location, or reports an outdated one, the router asks the oracle's leader. If a
+// partition reports an object as absent, the answer is final only if the location was the object's home or has just
+// come from the oracle. A cached location must first be confirmed by the oracle. Config.MaxRounds and
+// Config.RetryBudget limit the retries; exceeding either gives SQLSTATE 40001.
 //
-// # Key ranges
+// A statement sees all of its objects at one instant. Objects in a single partition are read from its latest state.
+// Objects in several partitions are read from a snapshot (Partitions.Snapshot). If one of them has moved, all are
+// read again from a new snapshot.
 //
-// All partitions are asked, in parallel, from one snapshot. It is let go when all have
-// begun to answer: each has what it needs then, and only then the first row is given out: up
-// to that moment the statement can be started again. Rows are pulled: for each
-// partition at most one chunk is fetched ahead, so long results use constant
-// memory and a slow client slows its own query only. With MaxStaleness there is no
-// snapshot: each partition answers from an instant of its own.
+// # Range scans
 //
-// Where a statement fixes the columns that a static table is placed by, all objects that it
-// means have one home. That one is asked alone (Read.Home, Write.Home): it knows whether any
-// of them lives elsewhere, and refuses then, or while a transaction has staged a change of
-// what is read; all partitions are asked after that. Not within a session's transaction.
+// A scan reads all partitions in parallel from one snapshot. The snapshot is released once every partition has sent
+// its first response. No row is returned before that point, so the statement can still be restarted. The scan
+// prefetches at most one chunk per partition, so long results use constant memory and a slow client slows only its
+// own query. With Settings.MaxStaleness there is no snapshot, and each partition answers from its own point in
+// time.
 //
-// A statement with several scans takes one snapshot of all partitions, which all of them read;
-// so does each statement of a READ COMMITTED transaction. What it changes or locks by what it
-// reads elsewhere makes it a transaction of its own.
+// If a statement fixes the columns by which a static table is placed, all matching objects have the same home
+// partition, and only that partition is asked (Read.Home, Write.Home). It rejects the request if any of the objects
+// has moved away, or if a transaction has staged a change to the data being read. The statement then falls back to
+// all partitions. This does not apply inside a session's transaction.
 //
-// Rows in key order are merged as they come. Any other order is sorted here. What
-// a sort, a join or a grouping needs beyond work_mem goes to Settings.Disk.
-// A LIMIT keeps only as many rows as it needs.
+// A statement with several scans takes one snapshot of all partitions, which its scans share. So does each
+// statement of a READ COMMITTED transaction. A statement that writes or locks rows depending on other rows that it
+// reads runs in its own transaction.
+//
+// Rows in key order are merged as they arrive. Any other order is produced by sorting on this node. Sorts, joins
+// and aggregations that exceed work_mem spill to Settings.Disk. A LIMIT keeps only as many rows as it needs.
 //
 // # Writes
 //
-// An INSERT is computed and checked whole before anything is sent. A statement
-// takes effect as a whole, at one instant, or not at all: where its objects live in
-// one partition it is one command there, else one transaction (Partitions.Transact).
-// A target whose location came from a cache is sent as Unsure, so that nothing is done
-// to the others where it lives elsewhere. What a retry can solve is tried again here,
-// until Patience or the context is at its end. One that reads beside what it writes
-// (INSERT ... SELECT from a table, subqueries) is a transaction as sessions have them, and
-// restarted if the rows that it read have changed. With Settings.ReadCommitted those rows are
-// not validated, but lost locks and deadlocks still restart it. Serial values
-// come from blocks that the oracle reserves for the node: they are unique, and
-// have gaps. The policy of a table that is not static is asked once for a
-// statement, for all its rows that have no location as far as the node's cache knows; a
-// row of ON CONFLICT that exists may be among them, since only the oracle could tell, and
-// that would cost each new row a round. Who has chosen, and why, goes to the oracle with
-// the ids. Where a fall-back has chosen (Places.Notice) the client is told once for the
-// statement, by a warning.
+// All rows of an INSERT are computed and checked before any is sent. A statement is atomic: it is a single command
+// if its objects are in one partition, and otherwise a distributed transaction (Partitions.Transact). A target with
+// a cached location is marked Unsure, so that the other targets are not written if it has moved. Retryable failures
+// are retried here until Config.RetryBudget is exhausted or the context ends.
 //
-// What partitions may get (catalog.Rules, catalog.PartitionLimits) the oracle decides; where
-// it refuses, places are chosen anew with its newest catalog, a few times. Objects of a
-// static table whose home is closed are refused here (55000), by the node's catalog: an
-// object that ON CONFLICT has found there may be deleted and created again a moment later.
+// A write that also reads other rows (INSERT ... SELECT from a table, subqueries) runs in its own Transaction, and
+// is restarted if those rows change. With Settings.ReadCommitted it is restarted only if it loses its locks or
+// deadlocks. Serial values come from blocks that the oracle reserves for the node, so they are unique but have
+// gaps.
+//
+// For a table that is not static, the placement policy is called once per statement, with all rows that have no
+// cached location. These may include existing rows of an ON CONFLICT statement, because ruling that out would cost
+// every new row a round trip to the oracle. The oracle records which policy chose each location and why. If the
+// fallback policy was used (PlacementResult.Notice), the client gets one warning per statement.
+//
+// The oracle enforces which objects a partition may receive (catalog.Rules, catalog.PartitionLimits). If it rejects
+// a placement, the executor refreshes the catalog and chooses again, a limited number of times. New objects of a
+// static table whose home partition is closed are rejected here (55000), based on the node's catalog. That check is
+// not atomic: an object that ON CONFLICT found there may be deleted and created again a moment later.
 //
 // # Constraints
 //
-// A write that concerns a global index or a foreign key is a transaction. Execution.uphold does behind
-// it what they want: entries.go keeps the entries, foreignkey.go finds parents and follows them, arbiter.go
-// decides for ON CONFLICT, and build.go looks at the rows that were there before a constraint.
+// A write that affects a global index or a foreign key runs in a transaction, and Execution.enforceConstraints runs
+// after the write. global_index.go maintains index entries, foreignkey.go checks parent rows and applies
+// referential actions, arbiter.go resolves ON CONFLICT, and constraint_build.go validates existing rows for a new
+// constraint.
 //
-// # What has changed
+// # Relocating updated rows
 //
-// A policy may name columns (Policies.ReplaceColumns) whose update makes it be asked again
-// where an object is to live. That happens in the background, right behind the statement or
-// the COMMIT: the objects are read anew, the policy is asked about up to MaxMoveBatch of
-// them, and those that are to live elsewhere are moved, but for pinned ones. A move that
-// the table's budget defers is tried again when there should be room for it; one that fails
-// is, too, 16 times in all. The pauses grow from 0.1 to 30 s (or a quarter of the
-// cool-down). The queue is bounded
-// (Config.ReplaceQueue) and in memory: what does not fit, and what waits when the node
-// ends, stays where it is until its next such update, or MOVE ... TO POLICY. Statements
-// that fail with 40003 are not followed. Executor.Counters counts all that. Reads, deletes
-// and other updates never ask a policy.
+// A placement policy may name columns (PlacementPolicies.RelocateColumns) whose update can change where an object
+// belongs. Right after the statement or the COMMIT, a background worker reads the updated objects, asks the policy
+// about up to MaxMoveBatch of them at a time, and moves those that belong elsewhere, unless they are pinned. A move
+// that exceeds the table's move budget is retried when the budget should allow it. A move that fails is attempted
+// up to 16 times. The backoff grows from 0.1 s to 30 s, or to a quarter of the table's cool-down if that is longer.
+//
+// The queue is in memory and bounded (Config.RelocateQueue). If it overflows or the node stops, the affected
+// objects stay in place until their next such update or MOVE ... TO POLICY. Statements that fail with 40003 trigger
+// no relocation. Executor.Counters reports these events. Reads, deletes and other updates never call a policy.
 //
 // # Transactions
 //
-// A Transaction is optimistic. Its statements read the newest state, with what the
-// transaction itself has written laid over it, and note what they have read: of objects
-// their revisions, with a sum of the columns that were used (which is what counts where nothing is
-// written to the object), of key ranges a fingerprint (package footprint). Writes are computed by
-// the partitions (Evaluate) and kept here. When a statement has read something,
-// everything that was read before is to be as it was: partitions tell what has changed since they were
-// asked last, and that is compared with a state after the read; in the same call
-// where it is the same partition, else with Validate. So all that a transaction reads
-// is of one state, and one that writes nothing has nothing to send when it commits.
-// Commit is one Transact with what was read and written, and follows objects that
-// have moved meanwhile. A conflict is 40001 and names the object. What the error of a statement
-// rests on counts as read, too: partitions tell it with the error, which is given out
-// once it is known to be of the same state.
+// A Transaction is optimistic. Its statements read the latest state, overlaid with the transaction's own writes,
+// and record their reads in the read/write set (package footprint). For an object, the set holds the revision and a
+// checksum of the columns used; only the checksum matters if the object is not written. For a key range, it holds a
+// fingerprint. Partitions compute the effects of writes (Partitions.Evaluate), and this node buffers them until
+// commit.
 //
-// A key range that was read is in conflict also with a move of an object in or out of it.
-// An id of a table with a policy that had no location when it was read is given one by
-// Commit, if that writes something: its absence can be locked only in a partition. Such
-// ids are given up again afterwards. It is at its home, or where the table's objects may be;
-// where no partition may get any, the error is 55000.
+// After each read, the transaction validates its earlier reads. Partitions report their changes since the previous
+// request, and the affected reads are compared with the current state. This is part of the read itself for the same
+// partition, and uses Partitions.Validate for others. A transaction therefore always sees one consistent state, and
+// has nothing to send at commit if it wrote nothing. The reads that cause a statement to fail are validated in the
+// same way before the error is returned.
 //
-// What a transaction writes it locks in the same call that evaluates it (View.Lock), until it
-// ends or goes back behind the statement: it waits for who has it, and sees the newest row. What
-// a search has found is locked, and looked at again. FOR UPDATE and its kin lock what they
-// return (lockingRows; of a join, rowLocker). Where such locks were lost, with the leader that kept them or because
-// this node was silent, the transaction fails with 40001.
+// Commit sends the read/write set in one Partitions.Transact call, and follows objects that have moved. A conflict
+// gives SQLSTATE 40001 and names the object. A key range that was read also conflicts with a move of an object into
+// or out of it.
 //
-// Schema changes of a transaction are kept in a Draft, which is committed with what it writes. What
-// a constraint demands of objects is looked for by the transaction itself. Changes of policies and of
-// partitions, and MOVE, are refused with 25001: they go through the oracle's log, and cannot be taken
-// back. A table that others change while a transaction uses it fails the transaction.
+// The absence of an object can be locked only in a partition. If a writing transaction has read an id that has no
+// location, Commit therefore assigns a temporary one and releases it afterwards. It uses the id's home partition,
+// or another that accepts the table's objects. If no partition accepts them, the error is 55000.
 //
-// What a transaction keeps is bounded (TransactionOptions.MaxBytes), and so is the number of
-// its savepoints.
+// A write locks its objects in the call that evaluates it (View.Lock): it waits for the current holder and then
+// sees the latest row. The locks last until the transaction ends or rolls back to an earlier savepoint. Rows found
+// by a range search are locked and then read again. FOR UPDATE and the other locking clauses lock the rows that
+// they return (lockingScan, or rowLocker for joins). If these locks are lost, because the leader changed or this
+// node was unreachable, the transaction fails with 40001.
 //
-// # Loads
+// DDL in a transaction is buffered in a CatalogTxn, which commits atomically with the writes. The transaction
+// itself checks existing rows against new constraints. Changes to placement policies and partitions, and MOVE, are
+// rejected with 25001, because they go through the oracle's log and cannot be rolled back. A transaction fails if
+// another one alters a table that it uses.
 //
-// The rows of an INSERT with a source go to Settings.Disk when they become many (load.go), with their entries in global
-// indexes; the statement is a transaction from then on. At its end they are searched for keys that are taken. Commit streams
-// them to the partitions (loads.go). A statement that uses the table before has them read back into the footprint.
+// A transaction's memory (TransactionOptions.MaxBytes) and its number of savepoints are limited.
+//
+// # Bulk loads
+//
+// If an INSERT from a query or COPY produces many rows, they spill to Settings.Disk together with their global
+// index entries (bulkload_insert.go). From then on the statement runs in a transaction. At the end of the statement
+// the rows are checked for duplicate keys. Commit streams them to the partitions (bulkload_stream.go). If a later
+// statement of the transaction uses the table, the rows are read back into the read/write set.
 //
 // # MOVE
 //
-// Objects are found at one instant, which is that of the subqueries, too. Up to MaxMoveBatch of them for one partition are one
-// request to the oracle, which logs it in as few entries as the size of the rows
-// allows. What is logged is carried out, whatever fails then; an object is never
-// lost or double, and its value does not change, so nobody sees a MOVE in its middle but
-// by _partition. A MOVE over more is several requests: when it is cancelled, what was
-// requested is moved.
+// MOVE finds its objects in one snapshot, which its subqueries share. It sends the oracle up to MaxMoveBatch
+// objects with the same destination per request, and the oracle logs them in as few log entries as their size
+// allows. A logged move completes despite any later failure. An object is never lost, duplicated or modified by a
+// move, so a MOVE in progress is visible only through _partition. If a MOVE is canceled, the batches already
+// requested are still moved.
 //
-// Its count is that of objects that were elsewhere before. A MOVE that pins, or ends pins,
-// has the oracle told of objects that are there already, too; they are not counted. Those
-// that stay because they are pinned are counted in a notice. Where a partition must not get
-// an object the error is 55000. EXPLAIN knows nothing of pins: they are in the oracle alone.
+// The command tag counts the objects that changed partition. A MOVE that pins or unpins also sends the oracle the
+// objects that are already at the destination, but does not count them. A notice reports objects that stayed
+// because they are pinned. If the destination may not receive an object, the error is 55000. EXPLAIN ignores pins,
+// because only the oracle stores them.
 //
 // # Errors
 //
-// Every error says whether the statement took effect: see the package comment of
-// planner.
+// Every error indicates whether the statement took effect. See the documentation of package planner.
 package execute

@@ -17,10 +17,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// What a transaction changes of the schema is kept in a Draft until it is committed, as what it
-// writes is kept in its footprint.
+// A transaction buffers its schema changes in a CatalogTxn until it commits, just as it buffers its writes in its
+// read/write set.
 
-// schema is who carries out the schema changes of a statement.
+// schema returns the target for the statement's DDL: the catalog transaction inside a transaction, and the Schema
+// dependency otherwise.
 func (e *Execution) schema() SchemaChanges {
 	if e.tx == nil {
 		return e.x.deps.Schema
@@ -35,7 +36,8 @@ func (e *Execution) schema() SchemaChanges {
 	return e.tx.draft
 }
 
-// changed is called after each schema change with its error, and returns that of the statement.
+// finishSchemaChange must be called with the result of each schema change. It updates the transaction's state and
+// returns the statement's error.
 func (e *Execution) changed(ctx context.Context, err error) error {
 	if e.tx == nil {
 		return schemaError(ctx, err)
@@ -47,7 +49,7 @@ func (e *Execution) changed(ctx context.Context, err error) error {
 		return t.keep(ctx)
 	case failed != nil:
 		return t.fail(failed)
-	case ctx.Err() != nil: // nobody has seen anything of it
+	case ctx.Err() != nil: // the change was never visible to other sessions
 		return context.Cause(ctx)
 	case notExecuted(err):
 		return ErrReplan
@@ -55,7 +57,7 @@ func (e *Execution) changed(ctx context.Context, err error) error {
 	return err
 }
 
-// catalog is the catalog as the statement sees it.
+// catalog returns the catalog that the statement sees.
 func (e *Execution) catalog() *catalog.Snapshot {
 	if e.tx == nil {
 		return e.x.deps.Catalog.Catalog()
@@ -63,7 +65,7 @@ func (e *Execution) catalog() *catalog.Snapshot {
 	return e.tx.Catalog()
 }
 
-// Catalog is the node's newest catalog, with what the transaction has changed of it.
+// Catalog returns the node's latest catalog, overlaid with the transaction's uncommitted changes.
 func (t *Transaction) Catalog() *catalog.Snapshot {
 	if t.draft == nil {
 		return t.x.deps.Catalog.Catalog()
@@ -71,16 +73,17 @@ func (t *Transaction) Catalog() *catalog.Snapshot {
 	return t.draft.Catalog()
 }
 
-// Await is called again and again while a statement waits for a table that another transaction has for
-// itself. The error is 40P01 where that one waits for this.
+// Await must be called repeatedly while a statement waits for a table that holder has locked exclusively. It
+// returns 40P01 if holder is in turn waiting for t.
 func (t *Transaction) Await(ctx context.Context, holder object.TransactionID) error {
 	if t == nil || t.locks.owner.IsZero() || holder.IsZero() || t.x.deps.Await == nil {
-		return nil // nobody waits for who has nothing
+		return nil // a transaction that holds nothing cannot be part of a deadlock
 	}
 	return t.x.deps.Await(ctx, t.locks.owner, holder)
 }
 
-// own is the newest descriptor of a table that the transaction has for itself; nil for others.
+// ownedTable returns the latest descriptor of a table that the transaction holds exclusively, or nil for any other
+// table.
 func (t *Transaction) own(id object.TableID) *catalog.Table {
 	if t == nil || t.draft == nil {
 		return nil
@@ -88,9 +91,10 @@ func (t *Transaction) own(id object.TableID) *catalog.Table {
 	return t.draft.Own(id)
 }
 
-// install has all partitions know the newest descriptors of tables that the transaction has changed, and of their new indexes' entries,
-// as far as a statement needs them, or checks what was read of them. Others they know, or are given
-// when they say so; but a statement that reads a snapshot cannot wait for that.
+// installDescriptors sends all partitions the latest descriptors of the tables that the transaction has altered,
+// including the entry tables of their new indexes. It covers the given tables and those in the read/write set.
+// Other descriptors are sent when a partition reports them missing, but that is too late for a statement that reads
+// a snapshot.
 func (t *Transaction) install(ctx context.Context, tables []*catalog.Table) error {
 	if t.draft == nil {
 		return nil
@@ -127,8 +131,7 @@ func (t *Transaction) install(ctx context.Context, tables []*catalog.Table) erro
 	return nil
 }
 
-// refuseObjects looks for objects that a new descriptor does not allow, with what the transaction has
-// written.
+// rejectViolatingRows fails if any row, including the transaction's own writes, violates a new table descriptor.
 func (e *Execution) refuseObjects(ctx context.Context, t *catalog.Table, list []command.Violation) error {
 	if len(list) == 0 {
 		return nil
@@ -158,7 +161,7 @@ func (e *Execution) refuseObjects(ctx context.Context, t *catalog.Table, list []
 	return nil
 }
 
-// markSchema notes how far the schema changes have come at a savepoint that was just made.
+// markSchema records the position of the catalog transaction for a new savepoint.
 func (t *Transaction) markSchema() {
 	mark := 0
 	if t.draft != nil {
@@ -167,14 +170,14 @@ func (t *Transaction) markSchema() {
 	t.marks = append(t.marks, mark)
 }
 
-// backToMark takes back the schema changes since the newest savepoint.
+// rollBackSchemaToSavepoint undoes the schema changes made since the latest savepoint.
 func (t *Transaction) backToMark() {
 	last := t.print.Savepoints() - 1
 	t.marks = t.marks[:last+1]
 	t.marks[last] = t.undoSchema(t.marks[last])
 }
 
-// undoSchema takes back the schema changes since a mark, and returns the one that takes its place.
+// undoSchema undoes the schema changes made since a mark, and returns the mark that replaces it.
 func (t *Transaction) undoSchema(mark int) int {
 	if t.draft != nil {
 		mark = t.draft.Undo(mark)
@@ -186,16 +189,18 @@ func (t *Transaction) undoSchema(mark int) int {
 // ChangesSchema reports whether the transaction has changed the schema, privileges or roles.
 func (t *Transaction) ChangesSchema() bool { return t.draft != nil && t.draft.Changed() }
 
-// publishedAlone bounds what is prepared and published by one entry of the oracle's log. Of more, these are two.
+// maxSingleEntryPublishBytes limits the catalog changes that are prepared and published in one entry of the
+// oracle's log. Larger changes take two entries.
 const publishedAlone = 1 << 20
 
-// commitSchema commits a transaction that has changed the schema. Where it has read or written
-// nothing else the oracle decides; otherwise one more object does, which is written with the others.
+// commitSchema commits a transaction that has changed the schema. If it has not read or written any rows, the
+// oracle decides the outcome. Otherwise the outcome is recorded in an extra decision object, which is written
+// atomically with the rows.
 func (t *Transaction) commitSchema(ctx context.Context) error {
 	alone := t.print.Empty() && t.loads.none() && t.draft.Bytes() <= publishedAlone
 	decision, err := t.draft.Prepare(ctx, alone)
 	switch {
-	case serialization(err): // a statement that is its own transaction is started over
+	case serialization(err): // a statement that is its own transaction is restarted
 		return t.fail(err)
 	case err != nil && !alone:
 		return interrupted(ctx, err)

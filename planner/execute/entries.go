@@ -16,13 +16,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// entries computes the entries of one global index.
+// globalIndex computes the entries of one global index. The entries are objects of a hidden table.
 type entries struct {
-	table *catalog.Table // whose index it is
+	table *catalog.Table // the indexed table
 	index *catalog.Index
-	of    *catalog.Table // of the entries
-	keys  []expr.Expr    // over a row, in the order of catalog.Table.EntryKeys
-	where expr.Expr      // nil: all rows
+	of    *catalog.Table // the hidden table that stores the entries
+	keys  []expr.Expr    // key expressions, in the order of catalog.Table.EntryKeys
+	where expr.Expr      // predicate of a partial index; nil if all rows are indexed
 }
 
 func newEntries(t *catalog.Table, x *catalog.Index) (*entries, error) {
@@ -46,8 +46,8 @@ func newEntries(t *catalog.Table, x *catalog.Index) (*entries, error) {
 	return n, err
 }
 
-// entry is the entry of a row: its id, and its values. It is empty where the row has none: the index is
-// not about it, or a key is NULL and equals nothing.
+// entry returns the id and values of a row's index entry. The id is empty if the row has no entry, because it is
+// outside a partial index or because a key is NULL and NULLs are distinct.
 func (n *entries) entry(env *expr.Env, row []datum.Datum) (id object.ID, values []datum.Datum, err error) {
 	if row == nil {
 		return "", nil, nil
@@ -76,10 +76,12 @@ func (n *entries) entry(env *expr.Env, row []datum.Datum) (id object.ID, values 
 	return id, values, err
 }
 
-// longEntry is the length from which an entry takes more than its row counts for: an expression can make it of nothing.
+// longEntryBytes is the length from which an entry's memory is charged separately from its row. An expression can
+// compute a long key from a short row.
 const longEntry = 256
 
-// heldEntry is entry for who keeps those of many rows. The execution holds the memory of a long one.
+// chargedEntry is like entry, but charges long entries to the execution's memory. It is for callers that keep the
+// entries of many rows.
 func (n *entries) heldEntry(ctx context.Context, e *Execution, row []datum.Datum) (object.ID, []datum.Datum, error) {
 	id, values, err := n.entry(&e.env, row)
 	if err == nil && len(id) >= longEntry {
@@ -88,12 +90,12 @@ func (n *entries) heldEntry(ctx context.Context, e *Execution, row []datum.Datum
 	return id, values, err
 }
 
-// duplicate is the error about a key that another row has.
+// duplicate returns the unique violation error for an entry.
 func (n *entries) duplicate(values []datum.Datum) *pgerror.Error {
 	return command.DuplicateEntry(n.table, n.index.Name, n.key(values))
 }
 
-// key is what errors show of an entry's key.
+// key formats an entry's key for error messages.
 func (n *entries) key(values []datum.Datum) string {
 	names, texts := make([]string, len(n.keys)), make([]string, len(n.keys))
 	for i, at := range n.table.EntryKeys(n.index) {
@@ -104,12 +106,12 @@ func (n *entries) key(values []datum.Datum) string {
 	return command.KeyText(names, texts)
 }
 
-// rowOf is the id of the row that an entry's values name.
+// rowOf returns the id of the row that an entry points to.
 func (n *entries) rowOf(values []datum.Datum) (object.ID, error) {
 	return plan.KeyOf(n.table, values[len(n.keys):])
 }
 
-// hasEntries reports whether a table has a global index.
+// hasGlobalIndex reports whether a table has a global index.
 func hasEntries(t *catalog.Table) bool {
 	for i := range t.Indexes {
 		if t.Indexes[i].Entries != 0 {
@@ -119,7 +121,7 @@ func hasEntries(t *catalog.Table) bool {
 	return false
 }
 
-// keepEntries gives the rows that were changed their entries in a global index.
+// maintainIndexEntries deletes and creates entries of a global index to match the changed rows.
 func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalog.Index, changes []rowChange) error {
 	n, err := newEntries(t, x)
 	if err != nil {
@@ -163,14 +165,14 @@ func (e *Execution) keepEntries(ctx context.Context, t *catalog.Table, x *catalo
 	return e.writeEntries(ctx, command.Create, n, ids, made)
 }
 
-// removedEntry is an entry that a row has had, or would have been given.
+// removedIndexEntry is the entry for the old version of a row. It may not exist if the index is still being built.
 type removedEntry struct {
 	id     object.ID
 	values []datum.Datum
 }
 
-// deleteEntries deletes the entries of rows that have lost them. While a unique index is built a row may have had none, and another
-// one with the same keys may have it: that keeps it.
+// deleteEntries deletes index entries that their rows no longer need. While a unique index is being built, an entry
+// may belong to another row with the same key. Such an entry is kept.
 func (e *Execution) deleteEntries(ctx context.Context, n *entries, gone []removedEntry) error {
 	ids := make([]object.ID, len(gone))
 	for i := range gone {
@@ -191,8 +193,8 @@ func (e *Execution) deleteEntries(ctx context.Context, n *entries, gone []remove
 	return e.writeEntries(ctx, command.Delete, n, ids, nil)
 }
 
-// owners reads entries of a unique index that may have to go. While that is built it locks them, also those that are not there: nobody
-// is to make one for a row as it was.
+// readEntryOwners reads unique index entries that may have to be deleted. While the index is being built, it also
+// locks them, even absent ones, so that the build cannot create an entry for an outdated row.
 func (e *Execution) owners(ctx context.Context, n *entries, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	var mode command.RowLock
 	if n.index.Building {
@@ -201,24 +203,24 @@ func (e *Execution) owners(ctx context.Context, n *entries, ids []object.ID) (ma
 	return e.find(ctx, n.of, n.rowColumns(), ids, mode)
 }
 
-// sameRow reports whether the values of two entries name one row.
+// sameRow reports whether two entries point to the same row.
 func (n *entries) sameRow(a, b []datum.Datum) bool {
 	return slices.EqualFunc(a[len(n.keys):], b[len(n.keys):], datum.Equal)
 }
 
-// writeEntries creates or deletes entries. Who creates one that exists waits for the transaction that has
-// made it, and then fails.
+// writeEntries creates or deletes index entries. If an entry to be created exists, it waits for the transaction
+// that created it, and then fails.
 func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n *entries, ids []object.ID, values map[object.ID][]datum.Datum) error {
 	if len(ids) == 0 {
 		return nil
 	}
 	slices.Sort(ids)
-	ids = slices.Compact(ids) // rows that a unique index has not come to yet may have the same keys
+	ids = slices.Compact(ids) // rows that a unique index build has not reached may share keys
 	w := &writing{}
 	if err := w.prepare(ctx, e, n.of, kind, &plan.Program{}, ids); err != nil {
 		return err
 	}
-	w.evaluation.bars = kind == command.Delete // who builds the index may be about to create the entry of the row as it was
+	w.evaluation.bars = kind == command.Delete // the index build may be about to create the old row's entry
 	for i, id := range ids {
 		if kind == command.Create {
 			w.items[i].Row = datum.AppendRow(nil, values[id])
@@ -243,8 +245,9 @@ func (e *Execution) writeEntries(ctx context.Context, kind command.WriteKind, n 
 	return err
 }
 
-// entryPlacer places new entries that live in groups. As a rule their rows have given these a location. One that has no rows yet
-// may have lost it since: it gets that of the row again.
+// indexEntryPlacer assigns locations to new index entries that belong to placement groups. Usually the row has
+// already given the group a location. A group without committed rows may have lost that location since, and is
+// assigned the row's location again.
 type entryPlacer struct {
 	w      *writing
 	n      *entries
@@ -273,13 +276,14 @@ func (p *entryPlacer) assignPlaces(ctx context.Context, count int, which func(*i
 	return err
 }
 
-// duplicates reports whether an error is about a key that is taken.
+// isUniqueViolation reports whether err is a duplicate key error.
 func duplicates(err error) bool {
 	failed := pgerror.As(err)
 	return failed != nil && failed.Code == pgerror.UniqueViolation
 }
 
-// rowColumns are those that name an entry's row, if they are not a part of its key.
+// rowColumns returns the entry columns that hold the row's primary key, or nil if they are part of the entry's own
+// key.
 func (n *entries) rowColumns() []int {
 	if !n.index.Unique {
 		return nil
@@ -291,8 +295,8 @@ func (n *entries) rowColumns() []int {
 	return list
 }
 
-// find reads rows of a table by their ids: those that exist, with their keys and some columns behind
-// these. mode locks them; 0: not at all.
+// readByIDs reads the existing rows with the given ids. Each result holds the primary key followed by the given
+// columns. The rows are locked in the given mode, unless mode is 0.
 func (e *Execution) find(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLock) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
@@ -315,12 +319,13 @@ func (e *Execution) find(ctx context.Context, t *catalog.Table, columns []int, i
 	r.width, r.held = len(program.Project), &e.held
 	if mode != 0 {
 		r.lock = &plan.Lock{Mode: mode}
-		e.tx.locks.relies = e.tx.locks.relies || e.tx.opts.ReadCommitted // nothing else is checked then
+		e.tx.locks.relies = e.tx.locks.relies || e.tx.opts.ReadCommitted // READ COMMITTED does not validate reads, so it relies on the locks
 	}
 	return byID(ctx, t, r)
 }
 
-// keyAnd returns the key of each row, and some columns; the system columns are behind the table's.
+// projectKeyAndColumns returns a pushed-down expression that projects the primary key followed by the given
+// columns. System columns are numbered after the table's columns.
 func keyAnd(t *catalog.Table, columns []int) (p command.Program) {
 	p.Project = withKey(nil, t)
 	for _, i := range columns {
@@ -334,7 +339,7 @@ func keyAnd(t *catalog.Table, columns []int) (p command.Program) {
 	return p
 }
 
-// byID reads rows that begin with their keys.
+// collectByID reads all rows of r into a map by object id. Each row must begin with its primary key.
 func byID(ctx context.Context, t *catalog.Table, r operator.Rows) (map[object.ID][]datum.Datum, error) {
 	found := make(map[object.ID][]datum.Datum)
 	for {

@@ -13,19 +13,20 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Every error of this package that a client sees says whether the statement
-// took effect. A statement's own failure (22012, 23505, ...), 40001, which is worth another
-// try, and 57P03, where no leader answers, mean that it did not; 40003 means that this is
-// unknown. MOVE, which moves in batches, tells in
-// the detail what it has done.
+// errNotFormed returns the error for a cluster that has no partitions yet.
+//
+// Like every client-visible error of this package, its SQLSTATE shows whether the statement took effect. The
+// statement had no effect after its own failure (22012, 23505, ...), after 40001 (retryable) and after 57P03 (no
+// leader is available). After 40003 the outcome is unknown. MOVE works in batches, and reports its progress in the
+// error detail.
 
 func errNotFormed() *pgerror.Error {
 	return pgerror.New(pgerror.CannotConnectNow, "the cluster has not been formed yet").
-		WithHint("It forms itself when its nodes have met; try again.")
+		WithHint("The cluster forms once its nodes have connected to each other. Try again.")
 }
 
 func errChased(what string) *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "could not find out where %s lives", what).
+	return pgerror.New(pgerror.SerializationFailure, "could not locate %s", what).
 		WithDetail("The statement did not take effect.").WithHint("The object is being moved; try again.")
 }
 
@@ -36,10 +37,10 @@ func errImpatient(why string) *pgerror.Error {
 
 func errExpired() *pgerror.Error {
 	return pgerror.New(pgerror.StatementCompletionUnknown, "it is unknown whether the statement took effect").
-		WithDetail("A partition was sent the statement again after it had forgotten what it executed.")
+		WithDetail("The statement was resent to a partition that no longer remembers whether it executed it.")
 }
 
-// unknownEffect is the error of a write that has no answer.
+// errUnknownOutcome returns the 40003 error for a write that got no answer.
 func unknownEffect(ctx context.Context, err error) error {
 	cause := err
 	if c := context.Cause(ctx); c != nil {
@@ -56,7 +57,8 @@ func unknownEffect(ctx context.Context, err error) error {
 	return fmt.Errorf("%w (%w)", e, err)
 }
 
-// sorted sorts values, until ctx ends: those of a hundred thousand rows take tens of milliseconds.
+// sorted collects and sorts values, and stops early if ctx ends. Sorting a hundred thousand values takes tens of
+// milliseconds.
 func sorted[T any](ctx context.Context, values iter.Seq[T], compare func(a, b T) int) ([]T, error) {
 	var list []T
 	steps, err := 0, error(nil)
@@ -71,27 +73,26 @@ func sorted[T any](ctx context.Context, values iter.Seq[T], compare func(a, b T)
 			err = look(ctx, steps)
 		}
 		if err != nil {
-			return 0 // the rest takes no time
+			return 0 // finish the sort quickly
 		}
 		return compare(a, b)
 	})
 	return list, err
 }
 
-// restart is an error that a statement can be started over after: ErrRestart.
+// restartError wraps an error after which the statement can be restarted. It matches ErrRestart.
 type restart struct{ cause error }
 
-// Error is what the client is told where it is not started over.
+// Error returns the message that the client sees if the statement is not restarted.
 func (r *restart) Error() string { return r.cause.Error() }
 
 // Unwrap returns the cause.
 func (r *restart) Unwrap() error { return r.cause }
 
-// Is makes it ErrRestart.
+// Is reports whether target is ErrRestart.
 func (r *restart) Is(target error) bool { return target == ErrRestart }
 
-// restarts makes an error one that the statement is started over after, where it
-// says that nothing took effect.
+// markRestartable makes a serialization failure match ErrRestart. It returns other errors unchanged.
 func restarts(err error) error {
 	if serialization(err) && !errors.Is(err, ErrReplan) && !errors.Is(err, ErrRestart) {
 		return &restart{err}
@@ -99,8 +100,8 @@ func restarts(err error) error {
 	return err
 }
 
-// withoutLocks is the error of a statement that was a transaction of its own and has let its locks go: a deadlock is over by
-// that, and the statement is started over.
+// restartOnDeadlock makes a deadlock error match ErrRestart. It is for a statement that was its own transaction and
+// has released its locks, which resolves the deadlock.
 func withoutLocks(err error) error {
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.DeadlockDetected && !errors.Is(err, ErrRestart) {
 		return &restart{err}
@@ -108,11 +109,11 @@ func withoutLocks(err error) error {
 	return err
 }
 
-// lost is the error of a read, or of what changes nothing, that has no answer.
+// readError converts the error of an unanswered call that has no side effects, such as a read.
 func lost(ctx context.Context, err error) error { return restarts(interrupted(ctx, err)) }
 
-// interrupted is the error of something without effect that ctx ended, or err
-// itself.
+// interrupted returns the cause of ctx if ctx has ended, and err otherwise. It is for operations that had no
+// effect.
 func interrupted(ctx context.Context, err error) error {
 	if c := context.Cause(ctx); c != nil {
 		return c
@@ -120,8 +121,8 @@ func interrupted(ctx context.Context, err error) error {
 	return err
 }
 
-// look returns why ctx has ended at every 256th step of a loop over rows that waits for nothing: over
-// many rows that takes longer than who has ended it should wait.
+// pollCancel checks ctx on every 256th step and returns its cause if it has ended. Loops over many rows that never
+// block call it, so that cancellation stays prompt.
 func look(ctx context.Context, step int) error {
 	if step%256 == 255 && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -129,57 +130,57 @@ func look(ctx context.Context, step int) error {
 	return nil
 }
 
-// maxPresized bounds the room that a map is made with. A map grows in small steps, but is made in one.
+// maxPresized limits the initial capacity of maps. A map grows in small steps, but its initial allocation is one
+// uninterruptible step.
 const maxPresized = 1 << 14
 
-// unasked is the error of a call to the oracle that gave no answer; nothing took
-// effect by it.
+// oracleError converts the error of an oracle call that got no answer and had no effect.
 func (x *Executor) unasked(ctx context.Context, err error) error {
 	if ctx.Err() != nil || pgerror.As(err) != nil {
 		return interrupted(ctx, err)
 	}
-	x.cfg.Logger.Warn("the oracle could not be asked", "error", err)
-	return pgerror.New(pgerror.SerializationFailure, "the oracle could not be asked").
+	x.cfg.Logger.Warn("could not reach the oracle", "error", err)
+	return pgerror.New(pgerror.SerializationFailure, "could not reach the oracle").
 		WithDetail("The statement did not take effect.").WithHint("Try again.")
 }
 
-// notExecuted reports whether an error says that a command was not executed and will not be,
-// and may be if it is sent again.
+// notExecuted reports whether err means that a command was not and will not be executed, but may succeed if it is
+// sent again.
 func notExecuted(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.LockNotAvailable)
 }
 
-// serialization reports whether an error is 40001.
+// isSerializationFailure reports whether err has SQLSTATE 40001.
 func serialization(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && e.Code == pgerror.SerializationFailure
 }
 
-// restartable reports whether a transaction that has failed may succeed when it is started over.
+// restartable reports whether a transaction that failed with err may succeed if it is restarted.
 func restartable(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && (e.Code == pgerror.SerializationFailure || e.Code == pgerror.DeadlockDetected)
 }
 
-// unavailable reports whether an error says that a command was not executed, since there is no
-// majority for it.
+// unavailable reports whether err means that a command was not executed because there is no quorum.
 func unavailable(err error) bool {
 	e := pgerror.As(err)
 	return e != nil && e.Code == pgerror.CannotConnectNow
 }
 
-// internalError is a broken rule between packages: the text goes to the log.
+// internalError returns an error for a violated contract between packages. Its text is logged and not sent to the
+// client.
 func internalError(format string, args ...any) error { return fmt.Errorf("execute: "+format, args...) }
 
 func errSchemaChanged() *pgerror.Error {
-	return pgerror.New(pgerror.SerializationFailure, "a table was changed while its rows were read").
+	return pgerror.New(pgerror.SerializationFailure, "a table was altered while its rows were being read").
 		WithDetail("The statement changed nothing.").WithHint("Try again.")
 }
 
 const retryHint = "The transaction might succeed if retried."
 
-// errConflict is the error of a transaction that has read what has changed since.
+// errConflict returns the serialization failure for a transaction whose reads were changed concurrently.
 func errConflict(t *catalog.Table, c *command.Conflict) *pgerror.Error {
 	if t == nil {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change").
@@ -187,7 +188,7 @@ func errConflict(t *catalog.Table, c *command.Conflict) *pgerror.Error {
 	}
 	if c.ID == "" {
 		return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of rows of table %q", t.Name).
-			WithDetail("Rows that the transaction has read, or looked for, are not what they were. It did not take effect.").WithHint(retryHint)
+			WithDetail("Rows that the transaction read or searched for have changed. The transaction did not take effect.").WithHint(retryHint)
 	}
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent change of key (%s) of table %q", plan.KeyOrHex(t, c.ID), t.Name).
 		WithDetail("The transaction did not take effect.").WithHint(retryHint)
@@ -206,7 +207,8 @@ func errReadOnly(what string) *pgerror.Error {
 	return pgerror.New(pgerror.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", what)
 }
 
-// whyMemory adds to an error about a lack of memory what that is needed for. It returns other errors as they are.
+// addMemoryDetail appends an explanation to the detail of an out-of-memory or size limit error. It returns other
+// errors unchanged.
 func whyMemory(err error, why string) error {
 	e := pgerror.As(err)
 	if e == nil || why == "" || e.Code != pgerror.OutOfMemory && e.Code != pgerror.ProgramLimitExceeded {
@@ -218,6 +220,6 @@ func whyMemory(err error, why string) error {
 
 func errTooLarge(what string, limit int64) *pgerror.Error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "%s is too large", what).
-		WithDetail("A transaction may keep %d kB of what it has read and written.", limit/1024).
-		WithHint("Have less done at a time, or raise limits.transaction in the server's configuration.")
+		WithDetail("The data that a transaction reads and writes is limited to %d kB.", limit/1024).
+		WithHint("Split the work into smaller transactions, or raise limits.transaction in the server's configuration.")
 }

@@ -23,44 +23,43 @@ import (
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
-// ErrReplan is returned where a partition has a newer descriptor of a table than
-// the plan was made against. Nothing took effect and no row was given out: make
-// the plan anew from a fresh catalog (Catalog.Refresh) and start again.
+// ErrReplan is returned if a partition has a newer table descriptor than the plan was made for. The statement has
+// had no effect and has returned no row. The caller must refresh the catalog (Catalog.Refresh), plan the statement
+// again and restart it.
 var ErrReplan = errors.New("the plan is older than the schema")
 
-// ErrRestart is returned where a read was interrupted before it gave out a row:
-// start it again.
+// ErrRestart is returned if a read was interrupted before it returned a row. The caller should restart the
+// statement.
 var ErrRestart = errors.New("the read was interrupted")
 
-// Config bounds what the executor does. Zero values mean the defaults.
+// Config holds the executor's limits. Zero values select the defaults.
 type Config struct {
-	// MaxRounds bounds how often a command is sent after an object that turns out
-	// to live elsewhere. Default 12.
+	// MaxRounds limits how often a command is resent because an object has moved. Default 12.
 	MaxRounds int
-	// Patience bounds how long a command waits for an object that is on its way,
-	// or for a partition that has no room, in all. Default 10 s.
+	// RetryBudget limits the total time that a command waits for an object that is being moved or for a busy
+	// partition. Default 10 s.
 	Patience time.Duration
-	// Parallelism bounds how many partitions a statement asks at the same time.
-	// Default 16.
+	// Parallelism limits the number of partitions that a statement calls concurrently. Default 16.
 	Parallelism int
-	// ChunkBytes bounds a chunk of rows from a partition. Default 128 KiB.
+	// ChunkBytes limits the size of a chunk of rows from a partition. Default 128 KiB.
 	ChunkBytes int
-	// ReplaceQueue bounds the objects that wait for their policy to be asked again, because
-	// they have changed. Default 16384.
+	// RelocateQueue limits the number of updated objects that are waiting for their placement policy to be asked
+	// again. Default 16384.
 	ReplaceQueue int
-	// TransactionBytes bounds what a transaction, or a statement outside of one, keeps on
-	// this node of what it reads and writes. Default 512 MiB; beyond it the error is 54000.
+	// TransactionBytes limits the size of the read/write set that a transaction or standalone statement keeps on
+	// this node. Exceeding it gives SQLSTATE 54000. Default 512 MiB.
 	TransactionBytes int64
-	// LookUpRows bounds the rows that one look-up by a global index finds. Where there are more the table is read as
-	// without it: what a transaction would have to check of so many objects costs more. Default 10,000.
+	// LookUpRows limits the rows that one global index lookup may find. If there are more, the table is read
+	// without the index, which is cheaper than validating that many individual objects. Default 10,000.
 	LookUpRows int
 	// SnapshotAge is how long a READ ONLY transaction may read its snapshot. Default 4 h.
 	SnapshotAge time.Duration
-	// StatisticsDir is where statistics are kept for the next start; empty: nowhere.
+	// StatisticsDir is the directory in which table statistics are saved across restarts. If it is empty, they are
+	// not saved.
 	StatisticsDir string
-	Logger        *slog.Logger // nil: discarded
-	// Rand gives random(), UUIDs, seeds and the jitter of waiting, from several
-	// goroutines; nil is the system's.
+	Logger        *slog.Logger // nil discards log output
+	// Rand is the source for random(), UUIDs, seeds and backoff jitter. It must be safe for concurrent use. If it
+	// is nil, the system's generator is used.
 	Rand func() uint64
 }
 
@@ -93,23 +92,22 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Executor runs the plans of all sessions of a node. It is safe for use from
-// several goroutines.
+// Executor runs the plans of all sessions on a node. It is safe for concurrent use.
 type Executor struct {
 	cfg      Config
 	deps     Dependencies
 	replacer *replacer
-	// statistics are of the values in tables.
+	// statistics caches the planner's column statistics.
 	statistics *statistics.Cache
 	traffic    *traffic.Counter
 	uses       tablelocks.Locks
 	behind     background
 
-	locksLost atomic.Int64 // transactions that failed for it
+	locksLost atomic.Int64 // number of transactions that failed because they lost their locks
 }
 
-// New makes an executor, which is to be closed. All dependencies but Trace,
-// Status and Clock are needed.
+// New returns an executor, which the caller must close. The dependencies Catalog, Directory, Schema, Mover,
+// Sequences, Partitions and Policies are required.
 func New(cfg Config, deps Dependencies) (*Executor, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -132,50 +130,48 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	return x, nil
 }
 
-// GroupTraffic tells of the groups that get the most commands of this node's clients, in no order. A
-// command is a statement's access to one table.
+// GroupTraffic returns the placement groups that this node's clients access most often, in no particular order.
+// Each access of a statement to a table counts as one command.
 func (x *Executor) GroupTraffic() []traffic.Group { return x.traffic.Groups() }
 
 type systemClock struct{}
 
-// Now is the system's time.
+// Now returns the system time.
 func (systemClock) Now() time.Time { return time.Now() }
 
-// Settings are the settings of a session that an execution depends on. They must
-// not change while it runs.
+// Settings are the session settings that an execution depends on. They must not change while it runs.
 type Settings struct {
 	Format     *datum.Format
-	FormatText string // of Format, for partitions
-	// Actor is who executes, as the newest catalog has it; nil: who may do anything.
+	FormatText string // Format in the form that is sent to partitions
+	// Actor returns the current role according to the latest catalog. If it is nil, privileges are not checked.
 	Actor func() *catalog.Actor
 	// RunAs calls fn with another role as the current role, and then restores the role. If it is nil, the role is not changed.
 	RunAs func(role object.RoleID, fn func() error) error
-	// Catalog is what pg_catalog is computed from; nil: it is empty.
+	// Catalog returns the source from which pg_catalog is computed. If it is nil, pg_catalog is empty.
 	Catalog func() *pgcatalog.Source
-	// TableRows is about how many rows a table has, where that is known; nil: of none.
+	// TableRows returns the estimated row count of a table, if it is known. It may be nil.
 	TableRows func(context.Context, *catalog.Table) (int64, bool)
-	// Session answers the session functions of expressions.
+	// Session provides the values of session functions in expressions.
 	Session *expr.Session
-	// MaxStaleness above 0 lets replicas answer reads from a state at most that old.
+	// MaxStaleness, if positive, lets replicas serve reads from a state that is at most this old.
 	MaxStaleness time.Duration
-	// WorkMem bounds the bytes that a sort, a join, a DISTINCT or the groups of an aggregate may
-	// take, each. 0 means 64 MiB.
+	// WorkMem limits the bytes that each sort, join, DISTINCT or aggregation may use. 0 means 64 MiB.
 	WorkMem int64
-	// Disk takes what is beyond WorkMem; nil: that is an error.
+	// Disk receives the data that exceeds WorkMem. If it is nil, exceeding WorkMem is an error.
 	Disk *spill.Account
-	// Memory is the session's account, which all that an execution holds is taken from; nil:
-	// no bound.
+	// Memory is the session's account, which is charged for all memory that an execution holds. If it is nil, there
+	// is no limit.
 	Memory *memory.Account
-	// Reserve takes from it for values that expressions make (expr.Env.Reserve). It counts in
-	// Values, which is released before each row: what is kept of the last one is counted by
-	// who keeps it.
+	// Reserve charges Memory for values that expressions create (expr.Env.Reserve). The charges accumulate in
+	// Values, which is released before each row. An operator that keeps a value longer must charge for it
+	// separately.
 	Reserve func(bytes int64) error
 	Values  *memory.Hold
-	// Turns are what an execution waits for where its expressions take long (expr.Env.Turns).
+	// TimeSlices schedules long-running expression evaluation (expr.Env.Turns).
 	Turns *turns.Turns
-	// LockTimeout bounds what the statement waits for locks; 0 means no bound.
+	// LockTimeout limits how long the statement waits for locks. 0 means no limit.
 	LockTimeout time.Duration
-	// Restarts is how often the statement, or its transaction, was started over.
+	// Restarts is the number of times that the statement or its transaction has been restarted.
 	Restarts int
 	// ReadCommitted runs a statement outside of a transaction at READ COMMITTED. It matters only if the statement writes or locks
 	// rows depending on other rows that it reads (plan.Plan.ReadsAndWrites); all other statements are linearizable at every level.
@@ -183,23 +179,23 @@ type Settings struct {
 	// SnapshotAtStart makes a READ COMMITTED query take its snapshot when it starts, even if it has only one scan. Cursors need this,
 	// because their scan may begin long after they were declared.
 	SnapshotAtStart bool
-	// MoveRate bounds MOVE to that many objects a second; 0 means no bound.
+	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64
-	// Hint is what placement policies are told.
+	// Hint is passed to placement policies.
 	Hint string
-	// NoTriggers says that writes neither check foreign keys nor take their actions (session_replication_role).
+	// NoTriggers disables foreign key checks and referential actions (session_replication_role).
 	NoTriggers bool
-	// Input opens the rows that the client of COPY sends, each time from the first.
+	// Input opens the rows that the client sends for COPY. Each call starts at the first row.
 	Input func() operator.Rows
-	// Planning is how long the plan took to make, for EXPLAIN ANALYZE.
+	// Planning is the planning time, for EXPLAIN ANALYZE.
 	Planning time.Duration
-	// Notice tells the client something: a warning where its Code is of class 01. nil
-	// drops it.
+	// Notice sends a notice to the client, or a warning if its Code is in class 01. If it is nil, notices are
+	// dropped.
 	Notice func(plan.Notice)
-	// Generated hears of values of sequences that are given to rows; may be nil.
+	// Generated is called with each sequence value that is assigned to a row. It may be nil.
 	Generated func(sequence object.OID, value int64)
-	// Builds hears how far the execution is with an index or a constraint over rows that there are, and in the end nil.
-	// What it is given does not change. It may be called from several goroutines, and may be nil.
+	// BuildProgress is called with the progress of an index build or constraint validation, and with nil at the
+	// end. Its argument is immutable. It may be called concurrently, and may be nil.
 	Builds func(*pgcatalog.Building)
 }
 
@@ -212,7 +208,7 @@ func (s *Settings) workMem() int64 {
 	return defaultWorkMem
 }
 
-// user is who executes; empty where that is not known.
+// user returns the name of the current user, or "" if it is unknown.
 func (s *Settings) user() string {
 	if s.Session == nil {
 		return ""

@@ -19,48 +19,47 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Execution is a plan in execution. It belongs to one goroutine; the context of
-// each call is for that call.
+// Execution is a running plan. It is not safe for concurrent use. The context passed to a method applies only to
+// that call.
 type Execution struct {
 	x        *Executor
 	plan     *plan.Plan
 	settings *Settings
-	tx       *Transaction // nil: none
-	// snapshot is what all scans read: the transaction's, or that of a statement with several; nil:
-	// each reads the newest state.
+	tx       *Transaction // nil outside a transaction
+	// snapshot is the snapshot that all scans read. It belongs to the transaction, or to a statement with several
+	// scans. If it is nil, each scan reads the latest state.
 	snapshot *KeptSnapshot
-	source   *pgcatalog.Source // what all relations of the catalog are computed from; nil until one is read
+	source   *pgcatalog.Source // source of pg_catalog relations; nil until one is read
 	began    *catalog.Snapshot // the node's catalog when the statement began
 	env      expr.Env
-	seed     uint64 // drawn when a program wants random values
+	seed     uint64 // chosen when a pushed-down expression first needs random values
 	run      operator.Runtime
-	rows     operator.Rows // nil where the statement returns none
+	rows     operator.Rows // nil if the statement returns no rows
 	affected int64
-	given    int64  // rows given out in all
-	facts    *facts // own, or those of the execution that it is a step of
+	given    int64  // number of rows returned so far
+	facts    *facts // points to ownStats, or to the parent's stats in a sub-execution
 	own      facts
-	point    *keyRows    // for the first look-up by keys; nil until there is one
-	touches  []Touch     // for Trace
-	held     memory.Hold // by all stages, until Close
-	cascades bool        // it is the action of a foreign key
-	refills  bool        // it is a part of a schema change (see refill)
+	point    *keyRows    // reusable state for the first lookup by key; nil until then
+	touches  []Touch     // accesses to report to Dependencies.Trace
+	held     memory.Hold // memory charged by all stages, released by Close
+	cascades bool        // true while executing a foreign key's action
+	refills  bool        // true while rewriting a table (see rewriteTable)
 	ended    bool
-	outdated bool // a row that it has read without a lock has changed since (plan.Lock, plan.LockRows)
-	// wantsOthers says that it will probably lock other rows if it is started over: the first ones that are left.
+	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
+	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
+	// the first rows that remain.
 	wantsOthers bool
 	drafts      []draftRead
-	failedIn    *catalog.Table // whose write has failed first
+	failedIn    *catalog.Table // table of the first write that failed
 
-	unchecked []uncheckedRows // of the statement's writes, and of what foreign keys have changed
+	unchecked []uncheckedRows // foreign key checks queued by writes and referential actions
 }
 
-// Start begins to execute a plan. A statement that changes something is carried
-// out before Start returns; rows are computed as they are pulled, by Next. The
-// Execution must be closed, except after an error.
+// Start begins executing a plan. A statement that modifies data is executed before Start returns. Result rows are
+// computed on demand by Next. The caller must close the Execution unless Start fails.
 //
-// params are the client's parameters, of the types in Plan.Params. settings must
-// stay as it is until Close. tx is the transaction that the statement is part of;
-// nil: it is a transaction of its own.
+// params are the client's parameters, with the types in Plan.Params. settings must not change until Close. tx is
+// the enclosing transaction, or nil if the statement is its own transaction.
 func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *Settings, tx *Transaction) (*Execution, error) {
 	e := x.execution(ctx, p, settings, tx)
 	e.env.Params, e.began = params, x.deps.Catalog.Catalog()
@@ -80,7 +79,7 @@ func (x *Executor) execution(ctx context.Context, p *plan.Plan, settings *Settin
 	return e
 }
 
-// step makes an execution for something that e does on its way. The caller closes it.
+// subExecution returns an execution for an internal step of e. The caller must close it.
 func (e *Execution) step(ctx context.Context, tx *Transaction) *Execution {
 	sub := e.x.execution(ctx, &plan.Plan{}, e.settings, tx)
 	sub.facts = e.facts
@@ -131,7 +130,7 @@ func (e *Execution) dispatch(ctx context.Context) error {
 	return e.begin(ctx)
 }
 
-// writesInSteps reports whether a step of the statement may fail when others have written already.
+// writesInSteps reports whether one step of the statement may fail after another has already written.
 func (e *Execution) writesInSteps() bool {
 	root := e.plan.Executed().Root
 	_, modifies := root.(*plan.ModifyRows)
@@ -141,7 +140,7 @@ func (e *Execution) writesInSteps() bool {
 	return modifies || e.plan.Changes() || e.constrained() || changesMore(root)
 }
 
-// prepare sets up what expressions and stages are computed with.
+// prepare initializes the expression environment and the operator runtime.
 func (e *Execution) prepare() {
 	e.env.Format, e.env.Session = e.settings.Format, e.settings.Session
 	e.env.Rand = expr.RandFrom(e.x.cfg.Rand)
@@ -151,9 +150,11 @@ func (e *Execution) prepare() {
 	}
 }
 
-// changesMore reports whether a schema change is more than one change of the catalog. One that reads all rows
-// first is: nobody sees it before they are found right, and it can be cancelled without effect. What is built with it
-// would be too much for one transaction. So is one that may wait for a name while it has tables: only transactions learn of a deadlock.
+// isMultiStepDDL reports whether a schema change must run in a transaction because it is more than one catalog
+// change. This includes a change that first verifies all rows, so that it stays invisible until they pass and can
+// be canceled without effect. It excludes such a change if it also builds an index or foreign key, which would be
+// too much for one transaction. It also includes a change that may wait for a name while holding tables, because
+// deadlocks are detected only between transactions.
 func changesMore(root plan.Root) bool {
 	switch r := root.(type) {
 	case *plan.CreateTable:
@@ -168,7 +169,7 @@ func changesMore(root plan.Root) bool {
 	return false
 }
 
-// begin computes the hidden parameters, and carries out or opens the statement.
+// begin computes the hidden parameters, and then executes or opens the statement.
 func (e *Execution) begin(ctx context.Context) error {
 	if e.plan.Changes() {
 		return e.beginAll(ctx)
@@ -186,8 +187,8 @@ func (e *Execution) carryOut(ctx context.Context) error {
 	return e.root(ctx, e.plan.Root)
 }
 
-// alone executes a statement as a transaction. Where what it has read has changed, or it waits in a circle with
-// others, it is started over: its rows are given out when it is committed.
+// runInOwnTxn executes a statement in its own transaction. The statement is restarted on a read conflict or a
+// deadlock, so its rows are returned only after the commit.
 func (e *Execution) alone(ctx context.Context) (err error) {
 	e.beginAlone()
 	defer func() {
@@ -206,9 +207,9 @@ func (e *Execution) alone(ctx context.Context) (err error) {
 	return e.commitAlone(ctx)
 }
 
-// aloneReadCommitted executes a statement as a READ COMMITTED transaction of its own. Unlike alone, it does not validate the rows
-// that the statement only read, so concurrent writers cannot starve it. If it loses its locks or is chosen as the victim of a
-// deadlock, it is restarted, because the client has seen nothing of it yet.
+// runInOwnReadCommittedTxn executes a statement in its own READ COMMITTED transaction. Unlike runInOwnTxn, it does
+// not validate the rows that the statement only read, so concurrent writers cannot starve it. If it loses its locks
+// or is chosen as the victim of a deadlock, it is restarted, because the client has seen nothing of it yet.
 func (e *Execution) aloneReadCommitted(ctx context.Context) error {
 	e.tx = e.x.Begin(TransactionOptions{ReadCommitted: true, Memory: e.settings.Memory, Actor: e.settings.Actor})
 	defer e.endAlone()
@@ -222,7 +223,8 @@ func (e *Execution) aloneReadCommitted(ctx context.Context) error {
 	return withoutLocks(err)
 }
 
-// commitAlone computes the remaining rows of a statement that is a transaction of its own, and commits that transaction.
+// commitOwnTxn computes the remaining rows of a statement that is its own transaction, and commits that
+// transaction.
 func (e *Execution) commitAlone(ctx context.Context) error {
 	if _, query := e.plan.Root.(*plan.Query); query && !e.plan.Changes() {
 		kept, err := e.run.Gather(ctx, e.rows)
@@ -234,7 +236,7 @@ func (e *Execution) commitAlone(ctx context.Context) error {
 	return e.tx.Commit(ctx)
 }
 
-// beginAlone gives the statement a transaction of its own; endAlone ends that, unless it was committed.
+// beginOwnTxn starts a transaction for this statement alone. endOwnTxn rolls it back unless it was committed.
 func (e *Execution) beginAlone() {
 	e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 	e.tx.single, e.tx.lockTime = true, e.settings.LockTimeout
@@ -247,7 +249,7 @@ func (e *Execution) endAlone() {
 	}
 }
 
-// hidden computes the hidden parameters, in their order: a subquery may read those before it.
+// computeHiddenParams evaluates the hidden parameters in order, because a subquery may use the earlier ones.
 func (e *Execution) hidden() error {
 	if len(e.plan.Hidden) == 0 {
 		return nil
@@ -265,18 +267,19 @@ func (e *Execution) hidden() error {
 			return err
 		}
 		if len(e.plan.Subqueries) > 0 {
-			all = slices.Clone(all) // partitions may still have what was sent before
+			all = slices.Clone(all) // partitions may still reference the previous slice
 		}
 		all[before+i] = v
 	}
 	e.env.Params = all
 	if made := e.settings.Values; made != nil {
-		e.held.TakeOver(made) // they are kept as long as the execution
+		e.held.TakeOver(made) // the values live as long as the execution
 	}
 	return nil
 }
 
-// wrote notes the table of a write that has failed, and returns its error: that names the table, but not its schema.
+// noteWriteError records the table of a failed write and returns err. The table is needed later, because the error
+// names it without its schema.
 func (e *Execution) wrote(t *catalog.Table, err error) error {
 	if err != nil && e.failedIn == nil {
 		e.failedIn = t
@@ -284,8 +287,9 @@ func (e *Execution) wrote(t *catalog.Table, err error) error {
 	return err
 }
 
-// toClient is an error as the client is told it. Partitions do not know what schemas are called, and name
-// public; nor what types are; nor who asks, and show him the row that has failed. Errors about foreign keys are made here, and right.
+// toClient completes an error for the client. Partitions do not know schema names, type names or the current role:
+// they always report schema public and include the failing row. toClient corrects the names and removes details
+// that the role may not read. Foreign key errors are created on this node and need no correction.
 func (e *Execution) toClient(err error) error {
 	err = e.catalog().NameTypes(err)
 	failed := pgerror.As(err)
@@ -301,13 +305,13 @@ func (e *Execution) toClient(err error) error {
 			copied.Detail = ""
 		}
 	}
-	if failed.Code == pgerror.WithCheckOptionViolation { // it is about the view
+	if failed.Code == pgerror.WithCheckOptionViolation { // the error concerns the view, not the table
 		copied.Schema, copied.Table = "", ""
 	}
 	return &copied
 }
 
-// failedTables returns the tables that an error which names a table without its schema may be about.
+// failedTables returns the tables that an error may refer to, given the table name without a schema.
 func (e *Execution) failedTables(name string) []*catalog.Table {
 	if t := e.failedIn; t != nil && t.Name == name {
 		return []*catalog.Table{t}
@@ -320,7 +324,8 @@ func (e *Execution) failedTables(name string) []*catalog.Table {
 	return slices.DeleteFunc(slices.Collect(maps.Values(e.catalog().Tables)), other)
 }
 
-// shownColumns are those whose values an error about a row of a table may show: of a duplicate key the key's.
+// shownColumns returns the columns whose values an error about a row may reveal: the key columns for a unique
+// violation, and otherwise all visible columns.
 func shownColumns(t *catalog.Table, failed *pgerror.Error) (columns []int) {
 	if failed.Code == pgerror.UniqueViolation {
 		for i := range t.Indexes {
@@ -360,13 +365,13 @@ func (e *Execution) warnOfFallback(t *catalog.Table, notice string) {
 	e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: notice})
 }
 
-// permitted refuses a plan that needs what who executes it is not allowed. What the node has not
-// heard of yet may allow it, so the oracle is asked before; or may forbid it, for some seconds.
+// checkPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
+// catalog, in case the privilege was just granted. A revoked privilege may remain usable for a few seconds.
 func (e *Execution) permitted(ctx context.Context) error {
 	if len(e.plan.Needs) == 0 || e.settings.Actor == nil {
 		return nil
 	}
-	if ofNode := e.plan.Reads && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes is read when no oracle answers
+	if ofNode := e.plan.Reads && len(e.plan.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
 		if err := e.x.deps.Catalog.Current(ctx); err != nil {
 			return e.x.unasked(ctx, err)
 		}
@@ -383,7 +388,8 @@ func (e *Execution) permitted(ctx context.Context) error {
 	return nil
 }
 
-// refusal is what the plan's needs are refused with by the node's catalog; nil if they are not.
+// missingPrivilege returns the error for the first required privilege that the role lacks according to the node's
+// catalog, or nil.
 func (e *Execution) refusal() *pgerror.Error {
 	actor := e.settings.Actor()
 	for i := range e.plan.Needs {
@@ -450,7 +456,7 @@ func (e *Execution) root(ctx context.Context, root plan.Root) error {
 	return internalError("cannot execute %T", root)
 }
 
-// tagOf is the tag of a plan, or of the one that it explains.
+// tagOf returns the command tag of a plan, or of the explained plan for EXPLAIN.
 func tagOf(p *plan.Plan) string {
 	if x, ok := p.Root.(*plan.Explain); ok {
 		return tagOf(x.Plan)
@@ -468,8 +474,8 @@ func ChangesSchema(root plan.Root) bool {
 	return false
 }
 
-// partTakes reports whether another statement can be part of a transaction. Those that cannot go
-// through the oracle's log, and cannot be taken back.
+// allowedInTransaction reports whether a statement other than transactional DDL can run in a transaction. The
+// excluded statements go through the oracle's log and cannot be rolled back.
 func partTakes(root plan.Root) bool {
 	switch root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Explain, *plan.LockTable:
@@ -478,20 +484,19 @@ func partTakes(root plan.Root) bool {
 	return false
 }
 
-// Next returns the next row, which is valid until Next or Close is called; false
-// at the end. ErrReplan and ErrRestart are returned only where no row was given
-// out before.
+// Next returns the next row, or false at the end. The row is valid until the next call of Next or Close. ErrReplan
+// and ErrRestart are returned only before the first row.
 func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if e.rows == nil || e.ended {
 		return nil, false, nil
 	}
 	if e.TookEffect() {
-		ctx = context.Background() // its client would hear that it was cancelled
+		ctx = context.Background() // a committed statement must not be reported as canceled
 	}
 	e.env.Interrupt = ctx
 	row, ok, err := e.run.Next(ctx, e.rows)
 	if err == nil {
-		err = e.env.Spend(1) // a comparison or a hash that was ended has no error of its own
+		err = e.env.Spend(1) // an interrupted comparison or hash returns no error itself
 	}
 	if err != nil {
 		e.ended, e.touches = true, nil
@@ -505,7 +510,8 @@ func (e *Execution) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return row, true, nil
 }
 
-// interrupted is the error of a stream that broke off.
+// streamError converts an error from the row stream, so that it requests a restart only if no row has been
+// returned.
 func (e *Execution) interrupted(err error) error {
 	if e.tx != nil && e.tx.failed != nil {
 		return e.tx.failed
@@ -513,7 +519,7 @@ func (e *Execution) interrupted(err error) error {
 	var r *restart
 	switch {
 	case e.given == 0 && e.tx != nil:
-		return err // what a new start can solve says so
+		return err // restartable errors are already marked
 	case e.given == 0:
 		return restarts(err)
 	case errors.Is(err, ErrReplan):
@@ -524,8 +530,8 @@ func (e *Execution) interrupted(err error) error {
 	return err
 }
 
-// Tag is the command tag, when all rows were given out. rows is the number of
-// rows since the last Tag, which is what SELECT counts.
+// Tag returns the command tag after all rows have been returned. rows is the number of rows returned since the
+// previous Tag, which is the count that SELECT reports.
 func (e *Execution) Tag(rows int64) string {
 	switch root := e.plan.Root.(type) {
 	case *plan.Query:
@@ -539,13 +545,14 @@ func (e *Execution) Tag(rows int64) string {
 	return e.plan.Tag
 }
 
-// Gather reads rows that come from the execution to their end, and keeps them, on disk beyond work_mem. What it returns is closed
-// before the execution is.
+// Gather materializes a row stream of this execution, spilling to disk beyond work_mem. The result must be closed
+// before the execution is closed.
 func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Rows, error) {
 	return e.run.Gather(ctx, rows)
 }
 
-// TookEffect reports whether the statement has written, and committed. All its rows are computed then.
+// TookEffect reports whether the statement has written and committed. If so, all of its rows have already been
+// computed.
 func (e *Execution) TookEffect() bool {
 	switch e.plan.Executed().Root.(type) {
 	case *plan.Insert, *plan.Modify, *plan.ModifyRows:
@@ -554,7 +561,7 @@ func (e *Execution) TookEffect() bool {
 	return e.tx == nil && e.plan.Changes()
 }
 
-// Close ends the execution. It may be called again.
+// Close ends the execution. It is idempotent.
 func (e *Execution) Close() {
 	if e.rows != nil {
 		e.rows.Close()
@@ -562,19 +569,20 @@ func (e *Execution) Close() {
 	}
 	e.run.Close()
 	e.leaveInstant()
-	e.env.LimitWork(0) // drops what is cached
+	e.env.LimitWork(0) // drops cached values
 	e.held.Release()
 	if e.touches != nil {
 		e.told()
 	}
 }
 
-// spareExecutions are empty, but for the room of a look-up. An execution is half of the memory that a point read takes.
+// executionPool holds executions that are zeroed except for their reusable point read state. An Execution accounts
+// for half of the memory that a point read allocates.
 var spareExecutions = sync.Pool{New: func() any { return new(Execution) }}
 
-// Free is Close for who does not use the execution, or its rows, any more.
+// Free closes e and may recycle it. Do not use e or its rows afterwards.
 func (e *Execution) Free() {
-	// Nothing else refers to a look-up that has given out all its rows.
+	// A point read that has returned all of its rows has no other references.
 	point := e.point
 	unused := point != nil && e.rows == operator.Rows(point) && point.complete
 	if e.Close(); unused {
@@ -583,7 +591,7 @@ func (e *Execution) Free() {
 	}
 }
 
-// context makes what a program in a partition may refer to.
+// context returns the parameters, format and random seed that a pushed-down expression needs.
 func (e *Execution) context(p *plan.Program) command.Context {
 	c := command.Context{Format: e.settings.FormatText}
 	if p.Params {

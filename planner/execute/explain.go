@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// explain executes EXPLAIN: with ANALYZE the statement is executed, and its rows
-// are dropped; without, its keys are resolved and it is found out where they live.
+// explain executes EXPLAIN. With ANALYZE, it runs the statement and discards its rows. Without ANALYZE, it only
+// resolves and locates the statement's keys.
 func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	e.facts.details = newDetails(e.x.deps.Clock, x.Analyze)
 	e.facts.f.Planning = e.settings.Planning
@@ -37,7 +37,7 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 		facts.OmitLocations()
 	}
 	e.constraintFacts(facts, x.Plan.Root)
-	if sizes, err := e.x.TableSizes(ctx); err == nil { // without them the plan shows guesses
+	if sizes, err := e.x.TableSizes(ctx); err == nil { // without sizes the plan shows estimates
 		facts.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
 			facts.Sizes[id] = size.Objects
@@ -70,7 +70,8 @@ func (e *Execution) mayExplainLocations(objects []plan.FactObject) bool {
 	})
 }
 
-// constraintFacts tells which constraints over several rows a write concerns, and whether they lead to other partitions.
+// explainConstraints records the multi-row constraints that a write affects, and whether each one involves other
+// partitions.
 func (e *Execution) constraintFacts(f *plan.Facts, root plan.Root) {
 	c := e.constraintsOfRoot(root)
 	if c == nil {
@@ -100,7 +101,8 @@ func (e *Execution) constraintFacts(f *plan.Facts, root plan.Root) {
 	}
 }
 
-// inOneGroup reports whether each row is in the group in which a foreign key finds its parent.
+// inOneGroup reports whether each child row is always in the same placement group as the object through which the
+// foreign key finds its parent.
 func inOneGroup(child, parent *catalog.Table, k *catalog.ForeignKey) bool {
 	group := child.Placement.Group
 	if x, _ := parent.UniqueKey(k.To); x != nil && !x.InGroup || group.Columns == 0 || group != parent.Placement.Group {
@@ -143,7 +145,7 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
-// prepareFacts finds out what an execution would begin with.
+// explainWithoutRunning collects the keys and partitions that an execution would start with.
 func (e *Execution) prepareFacts(ctx context.Context, root plan.Root) error {
 	switch r := root.(type) {
 	case *plan.Query:
@@ -163,7 +165,7 @@ func (e *Execution) prepareFacts(ctx context.Context, root plan.Root) error {
 			return err
 		}
 		if barred := pgerror.As(s.allowed(s.to, nil)); barred != nil {
-			e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: "it would fail: " + barred.Message})
+			e.settings.notice(plan.Notice{Code: pgerror.Warning, Message: "the statement would fail: " + barred.Message})
 		}
 		return e.accessFacts(ctx, r.Access, false)
 	}
@@ -178,11 +180,10 @@ func (e *Execution) stageFacts(ctx context.Context, s plan.Stage) error {
 	return e.accessFacts(ctx, scan.Access, scan.Lock == nil)
 }
 
-// accessFacts resolves keys and locates them. Parameters that an EXPLAIN in a
-// prepared statement lacks leave the keys unresolved. alone says that the home of all objects
-// is asked alone, where they have one.
+// explainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
+// parameter values. alone is true if the statement would ask only the home partition when all objects share one.
 func (e *Execution) accessFacts(ctx context.Context, a *plan.Access, alone bool) error {
-	if a.Entries != nil && e.tx == nil && e.snapshot == nil && e.settings.MaxStaleness == 0 { // it would be a transaction
+	if a.Entries != nil && e.tx == nil && e.snapshot == nil && e.settings.MaxStaleness == 0 { // the statement would run in a transaction
 		e.tx = e.x.Begin(TransactionOptions{Memory: e.settings.Memory, Actor: e.settings.Actor})
 		defer func() {
 			e.tx.Rollback()
@@ -224,14 +225,13 @@ func (e *Execution) locateFacts(ctx context.Context, t *catalog.Table, ids []obj
 	return err
 }
 
-// insertFacts computes the rows of an INSERT of values, if that can be done
-// without taking values from a sequence.
+// explainInsert computes and locates the rows of INSERT ... VALUES, unless that would consume sequence values.
 func (e *Execution) insertFacts(ctx context.Context, n *plan.Insert) error {
 	if n.Source != nil {
 		return e.stageFacts(ctx, n.Source)
 	}
 	var ids []object.ID
-	noSerial := func(int) (int64, error) { return 0, internalError("not now") }
+	noSerial := func(int) (int64, error) { return 0, internalError("sequences are not advanced by EXPLAIN") }
 	for i := range min(len(n.Rows), plan.MaxFactObjects) {
 		c, err := n.Build(&e.env, i, nil, nil, noSerial)
 		if err != nil {
@@ -247,7 +247,7 @@ func (e *Execution) insertFacts(ctx context.Context, n *plan.Insert) error {
 	return e.locateFacts(ctx, n.Table, ids)
 }
 
-// dryRun counts what MOVE ... TO POLICY would move.
+// dryRun counts the objects that MOVE ... TO POLICY would move.
 func (e *Execution) dryRun(ctx context.Context, m *plan.Move) error {
 	s, err := e.newMoveSearch(m)
 	if err != nil {

@@ -15,20 +15,20 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// facts gathers what is told of an execution. All methods do nothing on nil.
+// execStats collects the execution statistics of a statement. Its methods do nothing on a nil receiver.
 type facts struct {
 	tally    tally
-	*details // nil but for EXPLAIN
+	*details // nil except under EXPLAIN
 }
 
-// details are what only EXPLAIN tells.
+// explainDetails holds the statistics that are collected only for EXPLAIN.
 type details struct {
 	clock Clock
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	f     plan.Facts
 	parts map[object.PartitionID]struct{}
-	found int // rounds that entries of an index have taken
+	found int // rounds spent on reading global index entries
 }
 
 func newDetails(clock Clock, analyze bool) *details {
@@ -40,7 +40,7 @@ func (f *facts) explains() bool { return f != nil && f.details != nil }
 
 func (f *facts) now() time.Time { return f.clock.Now() }
 
-// resolved notes how many keys and ranges the statement names.
+// resolved records the number of keys and ranges that the statement addresses.
 func (f *facts) resolved(keys, ranges int) {
 	if !f.explains() {
 		return
@@ -51,7 +51,7 @@ func (f *facts) resolved(keys, ranges int) {
 	f.f.Ranges += ranges
 }
 
-// locating notes the time until the function that it returns is called.
+// timeLocate measures time spent on locating objects, until the returned function is called.
 func (f *facts) locating() func() {
 	if !f.explains() {
 		return func() {}
@@ -64,7 +64,7 @@ func (f *facts) locating() func() {
 	}
 }
 
-// asked notes a round: which items are sent where.
+// recordRound records one round of requests and the partitions that it addresses.
 func (f *facts) asked(t *catalog.Table, items []item, groups []group) {
 	if f != nil && len(groups) > 0 {
 		f.tally.round(1)
@@ -89,7 +89,7 @@ func (f *facts) asked(t *catalog.Table, items []item, groups []group) {
 	}
 }
 
-// places notes where the items live; the caller holds mu.
+// recordLocations records the locations of the items. The caller must hold mu.
 func (f *facts) places(t *catalog.Table, items []item) {
 	for i := range items {
 		it := &items[i]
@@ -114,7 +114,8 @@ func (f *facts) places(t *catalog.Table, items []item) {
 	}
 }
 
-// byEntries notes that what was asked so far had the entries of an index, and that the objects come next.
+// endIndexLookup records that the rounds so far read global index entries, and that the following ones read the
+// rows.
 func (f *facts) byEntries() {
 	if !f.explains() {
 		return
@@ -125,7 +126,7 @@ func (f *facts) byEntries() {
 	f.f.Objects, f.f.Home, f.f.Cached, f.f.Asked = nil, 0, 0, 0
 }
 
-// takesPart notes that all of these partitions are asked, in one round.
+// recordPartitions records one round that addresses all of the given partitions.
 func (f *facts) takesPart(parts []object.PartitionID) {
 	if f != nil {
 		f.tally.round(len(parts))
@@ -163,7 +164,7 @@ func (f *facts) retried() {
 	f.f.Retries++
 }
 
-// chunk notes what came from a partition.
+// chunk records a chunk received from a partition.
 func (f *facts) chunk(c *command.Chunk) {
 	if !f.explains() || c == nil {
 		return
@@ -174,8 +175,8 @@ func (f *facts) chunk(c *command.Chunk) {
 	f.f.Scanned += c.Scanned
 }
 
-// wrote notes what a partition has done: it has looked at the objects that the statement
-// names and that exist; of key ranges only what was changed is told.
+// recordWrite records a partition's write result. For a write by key, all existing target objects count as scanned.
+// For key ranges, only the number of changed objects is known.
 func (f *facts) wrote(g group, r *command.Result) {
 	if !f.explains() {
 		return
@@ -190,7 +191,7 @@ func (f *facts) wrote(g group, r *command.Result) {
 	}
 }
 
-// stage notes one call of a stage.
+// stage records one Next call of a plan stage.
 func (f *facts) stage(s plan.Stage, row bool, d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -204,7 +205,7 @@ func (f *facts) stage(s plan.Stage, row bool, d time.Duration) {
 	f.f.Stages[s] = st
 }
 
-// used notes what a stage has taken: at most, where it was run several times.
+// used records the memory and disk use of a stage. If the stage ran several times, the peak is kept.
 func (f *facts) used(s plan.Stage, use plan.StageUse) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -215,7 +216,7 @@ func (f *facts) used(s plan.Stage, use plan.StageUse) {
 	}
 }
 
-// done returns what was gathered.
+// done returns the collected statistics.
 func (f *facts) done() *plan.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -223,7 +224,7 @@ func (f *facts) done() *plan.Facts {
 	return &f.f
 }
 
-// timedRows notes a stage's rows and time for EXPLAIN ANALYZE.
+// timedRows records a stage's row count and time for EXPLAIN ANALYZE.
 type timedRows struct {
 	input operator.Rows
 	f     *facts

@@ -17,17 +17,18 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// parents is where the rows are that a foreign key refers to.
+// parentKeyResolver maps the values of a foreign key to the id of the parent row or of its unique index entry.
 type parents struct {
 	key     *catalog.ForeignKey
 	table   *catalog.Table
-	in      *catalog.Table // that they are found in: table, or the entries of a unique index of it
-	columns []int          // of table, which name them there
-	casts   []expr.Expr    // by column of the foreign key, over its values; nil: plan.Exact is enough
+	in      *catalog.Table // the parent table, or the entry table of its unique index
+	columns []int          // parent columns that form the key of lookupTable
+	casts   []expr.Expr    // one per foreign key column; nil if plan.Exact is sufficient
 	env     *expr.Env
 }
 
-// parentsOf finds them; nil: the constraint has ended with the table.
+// newParentKeyResolver returns the resolver for foreign key k of table t, or nil if the parent table has been
+// dropped.
 func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents, error) {
 	parent := t
 	if k.Parent != t.OID {
@@ -37,7 +38,7 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 	}
 	x, ok := parent.UniqueKey(k.To)
 	if !ok {
-		return nil, internalError("foreign key %q refers to what is not unique", k.Name)
+		return nil, internalError("foreign key %q references columns that are not unique", k.Name)
 	}
 	p := &parents{key: k, table: parent, in: parent, columns: parent.PrimaryKey, casts: make([]expr.Expr, len(k.Columns)), env: &e.env}
 	if x != nil {
@@ -57,7 +58,8 @@ func (e *Execution) parentsOf(t *catalog.Table, k *catalog.ForeignKey) (*parents
 	return p, nil
 }
 
-// id is the object that says that a key has a parent; empty where it can have none.
+// id returns the id of the object whose existence proves that key has a parent row. It is empty if no parent row
+// can have this key.
 func (p *parents) id(key reference) (object.ID, error) {
 	defer func(outer []datum.Datum) { p.env.Row = outer }(p.env.Row)
 	p.env.Row = key.values
@@ -86,13 +88,14 @@ func outOfRange(err error) bool {
 	return failed != nil && (failed.Code == pgerror.NumericValueOutOfRange || failed.Code == pgerror.DatetimeFieldOverflow)
 }
 
-// reference is a key that rows may refer to, in the order of the foreign key.
+// foreignKeyValue is one value of a foreign key, in the order of the key's columns.
 type reference struct {
-	values []datum.Datum // nil: there is nothing to check. Where one is NULL there is no parent.
-	lost   bool          // a parent has had it: the values have the types of the parent's columns, not of the referring ones
+	values []datum.Datum // nil if there is nothing to check; a NULL element matches no parent
+	lost   bool          // the values come from a parent row and have the parent's column types
 }
 
-// referenceOf is what a change makes a row refer to. A key with NULLs refers to nothing, unless MATCH FULL forbids to mix them with values.
+// referenceOf returns the foreign key value that must be checked after a row change. An unchanged key needs no
+// check. Neither does a key with NULLs, unless MATCH FULL forbids mixing them with other values.
 func referenceOf(c rowChange, k *catalog.ForeignKey) reference {
 	if values, whole := valuesOf(c.new, k.Columns); whole && !c.keeps(k.Columns, values) {
 		return reference{values: values}
@@ -110,7 +113,7 @@ func hasNull(values []datum.Datum) bool {
 	return slices.ContainsFunc(values, func(v datum.Datum) bool { return v.IsNull() })
 }
 
-// findParents sees to it that the rows that a foreign key refers to exist, and stay.
+// findParents checks that the changed rows have parent rows, and locks the parents.
 func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, changes []rowChange) error {
 	orphan, err := e.lockParents(ctx, t, k, len(changes), func(i int) reference { return referenceOf(changes[i], k) })
 	if orphan < 0 || err != nil {
@@ -119,14 +122,14 @@ func (e *Execution) findParents(ctx context.Context, t *catalog.Table, k *catalo
 	return e.errNoParent(t, k, referenceOf(changes[orphan], k).values)
 }
 
-// hasParent is lockParents of one key.
+// hasParent calls lockParents for a single key.
 func (e *Execution) hasParent(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, key reference) (bool, error) {
 	orphan, err := e.lockParents(ctx, t, k, 1, func(int) reference { return key })
 	return orphan < 0, err
 }
 
-// lockParents looks for the parents of n keys, and returns the first key that has none, or -1. Others can change the parents, but
-// neither delete them nor give them other keys before this transaction ends.
+// lockParents locks the parent rows of n keys, and returns the index of the first key without a parent, or -1.
+// Until this transaction ends, others can update the parents but cannot delete them or change their keys.
 func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalog.ForeignKey, n int, key func(int) reference) (orphan int, err error) {
 	p, err := e.parentsOf(t, k)
 	if p == nil || err != nil {
@@ -157,7 +160,7 @@ func (e *Execution) lockParents(ctx context.Context, t *catalog.Table, k *catalo
 	return slices.IndexFunc(ids, func(id object.ID) bool { return id != "" && there[id] == nil }), nil
 }
 
-// valuesOf are the values of some columns of a row; false where there is no row, or one of them is NULL.
+// valuesOf returns the values of the given columns. It returns false if row is nil or one of the values is NULL.
 func valuesOf(row []datum.Datum, columns []int) ([]datum.Datum, bool) {
 	if row == nil {
 		return nil, false
@@ -181,14 +184,14 @@ func (e *Execution) errNoParent(t *catalog.Table, k *catalog.ForeignKey, values 
 	return failed
 }
 
-// errForeignKey is the error about a broken foreign key of a table, without a detail.
+// errForeignKey returns a foreign key violation error without a detail.
 func (e *Execution) errForeignKey(t *catalog.Table, k *catalog.ForeignKey, format string, args ...any) *pgerror.Error {
 	failed := command.ConstraintError(pgerror.ForeignKeyViolation, t, k.Name, format, args...)
 	failed.Schema = e.catalog().SchemaName(t.Schema)
 	return failed
 }
 
-// keyDetail is a key as errors show it: with its values to those who may read them.
+// keyDetail formats a key for an error detail. The values are omitted if the role may not read them.
 func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Datum) string {
 	if !mayRead(e.settings.Actor, t, columns) {
 		return "Key"
@@ -200,14 +203,15 @@ func (e *Execution) keyDetail(t *catalog.Table, columns []int, values []datum.Da
 	return command.KeyText(names, texts)
 }
 
-// lostKey is a key that foreign keys may refer to and that a row has no more.
+// removedParentKey is a referenced key that a parent row lost through a delete or an update.
 type lostKey struct {
-	old, new []datum.Datum // new is nil where the row is gone
-	never    bool          // no parent is known to have had it: old has the types of the referring columns
+	old, new []datum.Datum // new is nil if the row was deleted
+	never    bool          // no parent is known to have had the key; old has the child's column types
 }
 
-// followParents does what foreign keys say of rows whose parents are gone, or have other keys now: the actions that
-// refuse, or those that change rows. These changes are added to e.unchecked.
+// applyReferentialActions handles the child rows of parents that were deleted or got a new key. If refuses is true,
+// it runs the NO ACTION and RESTRICT checks. Otherwise it runs the actions that modify rows, and adds their changes
+// to e.unchecked.
 func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refuses bool) error {
 	for _, r := range rows.of.referrers {
 		list := lostKeys(rows.changes, r.Key)
@@ -241,9 +245,9 @@ func (e *Execution) followParents(ctx context.Context, rows uncheckedRows, refus
 	return nil
 }
 
-// vacantFirst orders lost keys so that rows follow their parent to a key only when those of its former owner have left it
-// (SET id = id - 1): else both would go on together. Keys that are swapped have no such order. They are refused as
-// duplicates, as PostgreSQL does.
+// orderCascades orders key changes so that child rows are cascaded to a new key only after the children of that
+// key's previous owner have left it (as in SET id = id - 1). Otherwise both sets of children would be merged and
+// cascaded together. Swapped keys have no such order, and are rejected as duplicates, as in PostgreSQL.
 func (e *Execution) vacantFirst(ctx context.Context, r catalog.Referrer, list []lostKey) ([]lostKey, error) {
 	if !slices.ContainsFunc(list, func(k lostKey) bool { return k.new != nil }) {
 		return list, nil
@@ -296,7 +300,8 @@ func (e *Execution) errSwapped(p *parents, values []datum.Datum) error {
 	return failed
 }
 
-// identical reports whether two values are equal and look the same, as 1.0 and 1.00 do not.
+// identical reports whether two values are equal and have the same representation. For example, 1.0 and 1.00 are
+// not identical.
 func identical(a, b datum.Datum) bool {
 	var x, y [32]byte
 	return datum.Equal(a, b) && bytes.Equal(datum.AppendDatum(x[:0], a), datum.AppendDatum(y[:0], b))
@@ -323,7 +328,7 @@ func lostKeys(changes []rowChange, k *catalog.ForeignKey) (list []lostKey) {
 	return list
 }
 
-// referredBy is the condition that a row refers to the key, whose values are the first parameters.
+// referredBy returns the condition that a child row references the key. The key's values are the first parameters.
 func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Expr, error) {
 	terms := make([]expr.Expr, len(r.Key.Columns))
 	for i, c := range r.Key.Columns {
@@ -343,7 +348,7 @@ func (k *lostKey) referredBy(parent *catalog.Table, r catalog.Referrer) (expr.Ex
 	return expr.NewAnd(terms...)
 }
 
-// followParent does what a foreign key says of the rows that refer to one key.
+// applyReferentialAction applies a foreign key's action to the child rows that reference one removed key.
 func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey) error {
 	e.tx.locks.upholds = e.tx.locks.upholds || e.tx.opts.ReadCommitted
 	sub := e.step(ctx, e.tx)
@@ -396,7 +401,7 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	if err != nil {
 		return e.wrote(child, err)
 	}
-	stays := action == catalog.SetDefault // the default may be the key that is gone, and so may the new key when it is rounded
+	stays := action == catalog.SetDefault // the default, or the new key after rounding, may equal the removed key
 	for _, rows := range sub.unchecked {
 		for _, c := range rows.changes {
 			values, whole := valuesOf(c.new, r.Key.Columns)
@@ -412,7 +417,8 @@ func (e *Execution) followParent(ctx context.Context, parent *catalog.Table, r c
 	return e.followParent(ctx, parent, r, catalog.NoAction, lost)
 }
 
-// followed are the values that rows get in some columns of a foreign key whose parent is gone, or has another key.
+// actionAssignments returns the assignments that CASCADE, SET NULL or SET DEFAULT makes to the given columns of
+// child rows.
 func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialAction, parent *catalog.Table, columns []int) ([]command.Assignment, error) {
 	set := make([]command.Assignment, len(columns))
 	for i, c := range columns {
@@ -435,15 +441,16 @@ func (e *Execution) followed(r catalog.Referrer, action catalog.ReferentialActio
 	return set, nil
 }
 
-// defaultOf is the default of a column as partitions can compute it. The default is the code of the table's owner, and the
-// role that changed the parent row may not even know the table, so session functions are evaluated as the owner.
+// defaultOf returns a column's default in a form that partitions can evaluate. The default is the code of the
+// table's owner, and the role that changed the parent row may not even know the table, so session functions are
+// evaluated as the owner.
 func (e *Execution) defaultOf(t *catalog.Table, c *catalog.Column) (expr.Expr, error) {
 	x, err := expr.Decode(e.catalog().DefaultOf(c).Expr)
 	if err != nil || !expr.NeedsSession(x) {
 		return x, err
 	}
 	if expr.VolatilityOf(x) == expr.Volatile {
-		return nil, pgerror.NotSupported("SET DEFAULT by a foreign key of a default that the session computes for each row")
+		return nil, pgerror.NotSupported("foreign key action SET DEFAULT with a volatile default that depends on the session")
 	}
 	var v datum.Datum
 	err = e.asOwnerOf(t, func() (err error) {
@@ -461,8 +468,8 @@ func (e *Execution) asOwnerOf(t *catalog.Table, fn func() error) error {
 	return e.settings.RunAs(e.catalog().Entry(t.OID, catalog.TableClass).Owner, fn)
 }
 
-// refuseReferrers fails if there are rows that refer to a key which is no more. With NO ACTION another
-// row may have the key now.
+// rejectReferencingRows fails if any row references a removed key. With NO ACTION this is allowed if another parent
+// row has the key now.
 func (e *Execution) refuseReferrers(ctx context.Context, parent *catalog.Table, r catalog.Referrer, action catalog.ReferentialAction, lost lostKey, s *plan.Scan) error {
 	s.Program.Project, s.Columns = withKey(nil, r.Table), len(r.Table.PrimaryKey)
 	s.Program.Encoded = command.EncodeProgram(&s.Program.Program)

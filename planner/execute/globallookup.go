@@ -12,12 +12,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// errManyEntries says that a query outside of a transaction, which changes and locks nothing, finds more than Config.LookUpRows.
-// It is started over from a snapshot.
-var errManyEntries = errors.New("execute: an index has too many entries for a look-up")
+// errManyEntries means that a global index lookup found more than Config.LookUpRows entries in a standalone query
+// that neither writes nor locks. The query is restarted on a snapshot.
+var errManyEntries = errors.New("execute: too many index entries for a lookup")
 
-// objects says which objects an access means. Those that a global index has are looked up by their
-// entries, but by a read that may be old, or while these are deferred. locks says that they will be locked.
+// objects resolves an access to object ids or key ranges. It uses a global index if the access has one, except for
+// stale reads and while the index's maintenance is deferred. locks is true if the objects will be locked.
 func (e *Execution) objects(a *plan.Access, locks bool) (plan.Objects, error) {
 	if e.tx != nil && !e.tx.loads.none() {
 		if err := e.tx.readBack(e.run.Context(), a.Table); err != nil {
@@ -42,7 +42,7 @@ func (e *Execution) objects(a *plan.Access, locks bool) (plan.Objects, error) {
 	return o, err
 }
 
-// objectsBy is objects by one way to find them.
+// objectsBy resolves a single access path, ignoring a.Or.
 func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.Objects, error) {
 	if a.Entries == nil || e.tx == nil && e.snapshot == nil || e.tx != nil && e.tx.deferred[a.Index.OID] != nil {
 		return a.Resolve(&e.env)
@@ -71,7 +71,7 @@ func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.Objects, error) 
 	case e.snapshotOf(n.of) != nil && !locks:
 		there, err = e.findInSnapshot(ctx, n.of, n.rowColumns(), named.IDs)
 	default:
-		// Nothing tells READ COMMITTED that an entry has changed before its row was read, so that must not happen.
+		// READ COMMITTED would not notice if an entry changed before its row was read, so lock the entry.
 		mode := command.RowLock(0)
 		if e.tx.opts.ReadCommitted {
 			mode = command.ForKeyShare
@@ -94,8 +94,8 @@ func (e *Execution) objectsBy(a *plan.Access, locks bool) (plan.Objects, error) 
 	return plan.Objects{IDs: ids}, nil
 }
 
-// findRange reads the entries of an index that is not unique in key ranges, in the state that the statement reads; more than
-// Config.LookUpRows where there are so many. A transaction has then read none.
+// findRange reads key ranges of a non-unique index from the state that the statement sees. It stops after
+// Config.LookUpRows+1 entries, and in that case adds nothing to the transaction's read set.
 func (e *Execution) findRange(ctx context.Context, t *catalog.Table, o *plan.Objects, locks bool) (map[object.ID][]datum.Datum, error) {
 	program := keyAnd(t, nil)
 	read := command.Read{Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&program), Limit: int64(e.x.cfg.LookUpRows) + 1, ChunkBytes: e.x.cfg.ChunkBytes, Spans: o.Spans}
@@ -115,7 +115,7 @@ func (e *Execution) findRange(ctx context.Context, t *catalog.Table, o *plan.Obj
 	return there, scan.adopt(ctx, true)
 }
 
-// findInSnapshot is find in the state that the statement reads. Empty ids are of nothing.
+// findInSnapshot is like readByIDs, but reads the statement's snapshot. Empty ids are ignored.
 func (e *Execution) findInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	if ids = slices.DeleteFunc(ids, func(id object.ID) bool { return id == "" }); len(ids) == 0 {

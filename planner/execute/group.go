@@ -10,22 +10,22 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// group is the items that are sent to one partition: indexes into job.items.
+// partitionBatch lists the items that are sent to one partition in one request, as indexes into objectRouter.items.
 type group struct {
 	part object.PartitionID
 	at   []int
-	more bool // another group of the partition follows
+	more bool // another batch for the same partition follows
 }
 
-// maxReadTargets bounds the objects that one read names, so that it fits in a
-// message.
+// maxReadTargets limits the objects in one read request, so that it fits in a message.
 const maxReadTargets = 8192
 
-// maxLockTargets bounds those that one call locks: nobody else gets a lock of the partition's group meanwhile.
+// maxLockTargets limits the objects that one call locks, because the call blocks all other lock requests in the
+// partition's Raft group.
 const maxLockTargets = 1024
 
-// groups sorts the items that are not done by partition, ascending; within one
-// they keep their order. A group has at most most items.
+// partitionBatches splits the unfinished items into batches of limited size, in ascending partition order. Items of
+// the same partition keep their order.
 func (j *job) groups(ctx context.Context, into []group, most int) ([]group, error) {
 	into = into[:0]
 	at, err := j.byPartition(ctx)
@@ -38,7 +38,7 @@ func (j *job) groups(ctx context.Context, into []group, most int) ([]group, erro
 	return into, err
 }
 
-// byPartition sorts the indexes of the items that are not done, and leaves those of one partition in their order.
+// byPartition returns the indexes of the unfinished items, stably sorted by partition.
 func (j *job) byPartition(ctx context.Context) ([]int, error) {
 	const few = 256
 	at := make([]int, 0, len(j.items))
@@ -66,7 +66,7 @@ func (j *job) byPartition(ctx context.Context) ([]int, error) {
 	return at, nil
 }
 
-// partsOf lists the partitions of groups, each once.
+// partitionsOf returns the distinct partitions of the batches.
 func partsOf(groups []group) []object.PartitionID {
 	parts := make([]object.PartitionID, 0, len(groups))
 	for _, g := range groups {
@@ -77,7 +77,7 @@ func partsOf(groups []group) []object.PartitionID {
 	return parts
 }
 
-// targets appends a group's targets.
+// targets appends the targets of a batch to dst.
 func (j *job) targets(dst []command.Target, g group) []command.Target {
 	for _, i := range g.at {
 		dst = append(dst, j.items[i].Target)

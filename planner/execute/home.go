@@ -9,11 +9,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// home is the partition whose answer to a statement over key ranges is as a rule the whole
-// one: where the group of all their objects lives, or their static home. It knows whether that is so. Zero: all
-// partitions are asked at once, because the objects have several homes, or there is one partition.
+// home returns the partition that normally stores all objects in the given key ranges: the location of their
+// placement group, or their static home. That partition knows whether it really has them all. home returns 0 if all
+// partitions should be asked, because the objects have several homes or the cluster has only one partition.
 //
-// What a transaction has read so is compared at its COMMIT there, and that it is their home still.
+// If a transaction reads only from the home partition, COMMIT validates the read there, and also checks that the
+// partition is still the home.
 func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.Objects) object.PartitionID {
 	if !e.hasHome(o) {
 		return 0
@@ -25,13 +26,13 @@ func (e *Execution) home(ctx context.Context, t *catalog.Table, o *plan.Objects)
 	return e.x.deps.Catalog.Catalog().Home(t, o.Spans[0].Start).Partition
 }
 
-// hasHome reports whether home is worth to be asked for.
+// hasHome reports whether the objects share a home partition and the cluster has more than one partition.
 func (e *Execution) hasHome(o *plan.Objects) bool {
 	return o.Home && len(e.x.deps.Catalog.Catalog().Partitions) > 1
 }
 
-// groupAt is where the group of an object lives, as far as is known. nowhere says that there is no
-// such group, and has been none at a moment since the call.
+// locatePlacementGroup returns the last known partition of an object's placement group. nowhere is true if the
+// group did not exist at some point during the call.
 func (x *Executor) groupAt(ctx context.Context, t *catalog.Table, id object.ID) (at object.PartitionID, nowhere bool) {
 	if l, ok := x.deps.Directory.Lookup(id); ok {
 		return l.Partition, false
@@ -46,15 +47,15 @@ func (x *Executor) groupAt(ctx context.Context, t *catalog.Table, id object.ID) 
 	return located[0].Partition, located[0].Partition == 0 && !located[0].Cached
 }
 
-// groupLeft has the directory's cache learn where a group is that was not where it was asked for.
+// refreshGroupLocation updates the directory cache after a placement group was not found at its cached location.
 func (x *Executor) groupLeft(ctx context.Context, t *catalog.Table, id object.ID) {
 	if t.Grouped() {
-		_, _ = x.deps.Directory.Confirm(ctx, []object.ID{id}) // without it the next one asks all partitions, too
+		_, _ = x.deps.Directory.Confirm(ctx, []object.ID{id}) // on failure the next statement also asks all partitions
 	}
 }
 
-// scanHome is scan in the home of all objects, if they have one; in all partitions where it
-// does not hold them all.
+// scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
+// if the home does not store all the objects.
 func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, order []command.Order, o *plan.Objects) (*scanRows, error) {
 	if !e.hasHome(o) {
 		parts, err := e.readable(t)
@@ -63,7 +64,7 @@ func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, ord
 		}
 		return e.scan(t, read, width, order, parts), nil
 	}
-	r := e.scan(t, read, width, order, []object.PartitionID{0}) // atHome says which
+	r := e.scan(t, read, width, order, []object.PartitionID{0}) // atHome fills in the partition
 	r.streams[0].read.Home = true
 	r.home = func(ctx context.Context) (object.PartitionID, bool) {
 		if t.Grouped() && e.tx == nil && e.snapshot == nil {
@@ -81,8 +82,7 @@ func (e *Execution) scanHome(t *catalog.Table, read command.Read, width int, ord
 	return r, nil
 }
 
-// atHome reads the first chunk from the home of all objects, or prepares the scan of all
-// partitions.
+// atHome reads the first chunk from the home partition, or prepares the fallback to all partitions.
 func (r *scanRows) atHome(ctx context.Context) error {
 	s := r.streams[0]
 	part, nowhere := r.home(ctx)
@@ -119,7 +119,8 @@ func (r *scanRows) atHome(ctx context.Context) error {
 	return r.finishBegin(ctx, []object.PartitionID{s.part})
 }
 
-// leftHome takes a refusal of what was asked as the home of all objects in the spans: all partitions are asked next.
+// handleHomeRejection reports whether a request to the home partition was rejected because objects are elsewhere.
+// If so, the next attempt goes to all partitions.
 func (w *writing) leftHome(ctx context.Context, refusal *command.Refusal) bool {
 	if !w.cmd.Home || refusal.Reason != command.Elsewhere {
 		return false
@@ -129,8 +130,8 @@ func (w *writing) leftHome(ctx context.Context, refusal *command.Refusal) bool {
 	return true
 }
 
-// overSpans carries out a write of key ranges: in the home of all objects, where it has one
-// and holds them all, or else in all partitions.
+// writeRanges executes a write over key ranges: in the home partition if that stores all the objects, and otherwise
+// in all partitions.
 func (w *writing) overSpans(ctx context.Context) error {
 	if w.cmd.Home {
 		groups := []group{{part: w.ranges.home}}
@@ -142,7 +143,7 @@ func (w *writing) overSpans(ctx context.Context) error {
 	return w.transact(ctx, w.everywhere())
 }
 
-// prefix notes that one partition is asked, as the home of all objects.
+// recordHomeOnly records a round that addresses only the home partition.
 func (f *facts) prefix(home object.PartitionID) {
 	f.takesPart([]object.PartitionID{home})
 	if !f.explains() {

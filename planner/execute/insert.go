@@ -13,36 +13,39 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// insertion is an INSERT in execution.
+// insertExecution holds the state of a running INSERT.
 type insertion struct {
 	writing
 	e      *Execution
 	n      *plan.Insert
 	serial plan.Serial
-	drawn  []drawn        // of sequences
-	row    int            // of n.Rows, that is computed
-	made   []plan.Created // the rows, by rank
-	// ascending is how many rows at the start of made are in the order of their ids; seen has the ids of the others.
+	drawn  []drawn        // sequence values that are reserved but not used yet
+	row    int            // index in n.Rows of the row being computed
+	made   []plan.Created // the computed rows, indexed by rank (position in the statement)
+	// ascending is the length of the prefix of newRows that is sorted by id. seen holds the ids of the remaining
+	// rows.
 	ascending int
 	seen      map[object.ID]struct{}
 	size      int64
-	wide      bool          // policies or the trace want the values of made, too
-	values    []datum.Datum // of the last row, unless wide
-	chosen    []choice      // by rank; nil: the policy was not asked
-	notice    string        // why the fall-back has chosen
-	// arbitrated says that ON CONFLICT is about unique indexes. Rows may have the same key until it is known which are new.
+	wide      bool          // keep decoded values in newRows, for policies, tracing or constraints
+	values    []datum.Datum // reusable buffer for the latest row, unless keepsValues is set
+	chosen    []choice      // indexed by rank; nil until the placement policy is called
+	notice    string        // why the fallback policy was used; empty if it was not
+	// arbitrated is true if ON CONFLICT uses unique indexes as arbiters. Rows may then share a primary key until it
+	// is known which ones are new.
 	arbitrated bool
-	// former has, by rank, what rows were that get other keys; nil: they are new.
+	// former holds, by rank, the previous id and partition of rows whose primary key is being changed. It is nil
+	// for new rows.
 	former []formerRow
-	// together has, by group, the rank of the row that the policy is asked about for all of it.
+	// groupFirstRow maps each placement group to the rank of the row that represents it in the policy request.
 	together map[object.ID]int
-	// loading has the rows that were made before those in made; nil: they cannot go to disk, and inMemory may say why.
+	// loader holds the rows that were spilled to disk before those in newRows. It is nil if the rows cannot spill,
+	// and noSpillReason may then explain why.
 	loading  *loading
 	inMemory string
 }
 
-// insert executes INSERT: all rows are computed and checked before the first is
-// sent.
+// insert executes INSERT. All rows are computed and checked before the first is sent.
 func (e *Execution) insert(ctx context.Context, n *plan.Insert) error {
 	in := &insertion{e: e, n: n}
 	err := in.insertRows(ctx)
@@ -85,10 +88,11 @@ func (in *insertion) insertRows(ctx context.Context) error {
 	return in.writeTurn(ctx, c)
 }
 
-// meets reports whether this node, not a partition, finds out which rows ON CONFLICT is for.
+// resolvesConflicts reports whether this node, instead of the partitions, determines the rows to which ON CONFLICT
+// applies.
 func (in *insertion) meets() bool { return in.arbitrated || in.n.Updates != nil }
 
-// writeTurn writes the rows in made.
+// writePass writes the rows in newRows.
 func (in *insertion) writeTurn(ctx context.Context, c *constraints) error {
 	e, n := in.e, in.n
 	if n.Conflict == command.ConflictUpdates && e.tx != nil && slices.ContainsFunc(in.made, e.rewritten) {
@@ -105,7 +109,7 @@ func (in *insertion) writeTurn(ctx context.Context, c *constraints) error {
 	return in.write(ctx, c)
 }
 
-// write creates the rows that were made, and does what comes behind that.
+// write creates the rows in newRows, enforces constraints and prepares the RETURNING rows.
 func (in *insertion) write(ctx context.Context, c *constraints) error {
 	if err := in.create(ctx, c); err != nil {
 		return err
@@ -119,7 +123,8 @@ func (in *insertion) write(ctx context.Context, c *constraints) error {
 	return nil
 }
 
-// create places and writes the rows that were made. Partitions tell what constraints want to know, if there are some.
+// create places and writes the rows in newRows. If c is not nil, partitions also return the columns that the
+// constraints need.
 func (in *insertion) create(ctx context.Context, c *constraints) error {
 	n := in.n
 	if err := in.prepareCreate(ctx); err != nil {
@@ -128,7 +133,7 @@ func (in *insertion) create(ctx context.Context, c *constraints) error {
 	in.output.wanted = n.Returning || c != nil
 	program := n.Program.Program
 	if n.Returning && len(in.items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
-		// Some rows may be left out. The keys of the others tell their order.
+		// Some rows may be skipped, so the keys are needed to restore the order of the returned rows.
 		program.Project, in.output.key = withKey(program.Project, n.Table), len(n.Table.PrimaryKey)
 		in.cmd.Program = command.EncodeProgram(&program)
 	}
@@ -151,7 +156,7 @@ func (in *insertion) create(ctx context.Context, c *constraints) error {
 	return nil
 }
 
-// prepareCreate makes an item of each row that was made, ready to be placed.
+// prepareCreate builds a routing item for each row in newRows.
 func (in *insertion) prepareCreate(ctx context.Context) error {
 	e, n := in.e, in.n
 	ids := make([]object.ID, len(in.made))
@@ -176,14 +181,15 @@ func (in *insertion) prepareCreate(ctx context.Context) error {
 	return in.findGroups(ctx, ids)
 }
 
-// known reports whether partitions have nothing to say of the rows before COMMIT: their keys are new, and nobody wants to
-// hear of them.
+// canSkipEvaluation reports whether the rows can be buffered without being evaluated by partitions. This requires
+// that their keys are known to be new and that no output is needed.
 func (in *insertion) known() bool {
 	return in.tx != nil && !in.tx.opts.ReadOnly && in.n.NewKeys() && in.table.Placement.Static && !in.table.Grouped() &&
 		!in.output.wanted && in.cmd.Conflict == command.ConflictFails && in.size < maxComputeBytes && !in.tx.locksNoMore(len(in.items))
 }
 
-// createNew adds such rows to the transaction. It locks them as any others, since somebody may have locked the table.
+// createNew buffers the rows in the transaction without evaluating them (see canSkipEvaluation). It still locks
+// them, because another transaction may have locked the table.
 func (in *insertion) createNew(ctx context.Context) error {
 	if err := in.place(ctx); err != nil {
 		return err
@@ -209,8 +215,8 @@ func (in *insertion) createNew(ctx context.Context) error {
 	return in.tx.keep(ctx)
 }
 
-// findGroups has the cache know where the groups of the rows live, so that the policy is asked about
-// new ones only.
+// findGroups loads the locations of the rows' placement groups into the cache, so that the policy is asked only
+// about new groups.
 func (in *insertion) findGroups(ctx context.Context, ids []object.ID) error {
 	if !in.table.Grouped() || in.table.Placement.Static || len(ids) == 0 {
 		return nil
@@ -222,9 +228,9 @@ func (in *insertion) findGroups(ctx context.Context, ids []object.ID) error {
 	return nil
 }
 
-// hearUpdates has partitions tell what ON CONFLICT DO UPDATE has updated, where the policy
-// of the table is to be asked again about that. Which rows are new they do not tell: the
-// policy was asked about these just now.
+// trackUpdates makes partitions return the rows that ON CONFLICT DO UPDATE wrote, if the update may require
+// relocation. Partitions do not say which rows were inserted. Those are recognized because they match the placement
+// that the policy has just chosen.
 func (in *insertion) hearUpdates() {
 	n := in.n
 	in.updates.matter = in.x.replaces(n.Table, n.Program.Set)
@@ -257,7 +263,7 @@ func (in *insertion) hearUpdates() {
 	}
 }
 
-// build computes the rows.
+// build computes the rows to insert.
 func (in *insertion) build(ctx context.Context) error {
 	if in.n.Source == nil {
 		in.made = make([]plan.Created, 0, len(in.n.Rows))
@@ -276,7 +282,7 @@ func (in *insertion) build(ctx context.Context) error {
 		return err
 	}
 	defer source.Close()
-	if !in.wide { // each row is encoded at once
+	if !in.wide { // each row is encoded immediately
 		operator.PassOn(source)
 	}
 	for {
@@ -290,10 +296,10 @@ func (in *insertion) build(ctx context.Context) error {
 	}
 }
 
-// createdBytes is about what a row of an INSERT takes beside its id and its encoded values.
+// insertRowOverhead is the approximate memory that an inserted row needs in addition to its id and encoded values.
 const createdBytes = 320
 
-// add computes one row, and sees to it that no two rows have one key.
+// add computes one row and checks that no earlier row has the same key.
 func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error {
 	in.row, in.e.env.Row = i, nil
 	if in.n.Source == nil {
@@ -328,8 +334,8 @@ func (in *insertion) add(ctx context.Context, i int, input []datum.Datum) error 
 	return whyMemory(in.e.held.Add(ctx, size), in.inMemory)
 }
 
-// repeated reports whether a row with that id was made before; if not it is made next. Rows mostly come in the order of
-// their keys: these are searched, and only others are put into a map.
+// repeated reports whether an earlier row has the given id. If not, the caller must append the row next. Rows
+// usually arrive in key order, so the sorted prefix is binary searched and only the other ids are kept in a map.
 func (in *insertion) repeated(id object.ID) bool {
 	if n := len(in.made); in.ascending == n && (n == 0 || in.made[n-1].ID < id) {
 		in.ascending++

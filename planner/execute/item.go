@@ -13,61 +13,60 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// item is one object that a statement names by its id, and what is believed of
-// where it lives.
+// targetObject is an object that a statement addresses by id, together with its presumed location.
 type item struct {
 	command.Target
-	part object.PartitionID // 0: not known yet
+	part object.PartitionID // 0 if not known yet
 	from plan.Provenance
-	// rank is the object's place in the statement: the row of an INSERT.
+	// rank is the object's position in the statement, such as the row number of an INSERT.
 	rank int
-	// done says that a partition, or the directory, has answered for it.
+	// done is true once a partition or the directory has given a final answer for the object.
 	done bool
-	// doubt says that the oracle has to be asked, whatever the cache says.
+	// needsConfirm is true if the oracle must be asked for the location, regardless of the cache.
 	doubt bool
-	// retry says that it was absent where it was asked for, and lives elsewhere.
+	// retry is true if the object was absent from the partition that was asked, and is located elsewhere.
 	retry bool
-	// nowhere says that the directory had no entry of it; it is done then.
+	// noLocation is true if the directory has no entry for the object. It implies done.
 	nowhere bool
-	// followed says that it was sent after once: it was elsewhere than believed.
+	// redirected is true if a partition has redirected the request for this object at least once.
 	followed bool
-	// own says that the transaction has written it: what partitions have does not
-	// count.
+	// ownWrite is true if the transaction has written the object, so the partition's version is irrelevant.
 	own bool
 }
 
-// follow takes a location.
+// setLocation sets the object's presumed location.
 func (it *item) follow(l object.Location, from plan.Provenance, arriving bool) {
 	it.part, it.Version, it.Arriving, it.from, it.doubt = l.Partition, l.Version, arriving, from, false
 	it.nowhere = false
 }
 
-// missing notes that it has no location.
+// markNoLocation records that the directory has no entry for the object.
 func (it *item) missing() { it.done, it.nowhere, it.doubt, it.part = true, true, false, 0 }
 
-// place is where it is believed to live, for the transaction to remember.
+// place returns the presumed location in the form that the read/write set stores.
 func (it *item) place() footprint.Place {
 	return footprint.Place{Location: object.Location{Partition: it.part, Version: it.Version}, Arriving: it.Arriving}
 }
 
-// job sends a statement after the objects that it names. It belongs to one
-// goroutine.
+// objectRouter tracks the locations of the objects that a statement addresses in one table, across rounds of
+// requests and redirects. It is not safe for concurrent use.
 type job struct {
 	x     *Executor
 	f     *facts
-	tx    *Transaction // nil: none
+	tx    *Transaction // nil outside a transaction
 	table *catalog.Table
 	snap  *catalog.Snapshot
 	items []item
 	wait  waiter
 	round int
-	// fresh says that the last round has found objects elsewhere that none before it has; spared counts such rounds.
+	// newRedirects is true if the last round redirected an object for the first time. freeRounds counts such
+	// rounds.
 	fresh  bool
 	spared int
-	one    [1]item // room for the items of a statement about one object
+	one    [1]item // backing array for items, to avoid an allocation for a single object
 }
 
-// begin sets the job up for these ids.
+// begin initializes the router for the given ids.
 func (j *job) begin(stop expr.Interrupter, x *Executor, f *facts, tx *Transaction, t *catalog.Table, ids []object.ID) error {
 	j.x, j.f, j.tx, j.table, j.snap = x, f, tx, t, x.deps.Catalog.Catalog()
 	j.wait = waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
@@ -97,7 +96,7 @@ func (j *job) makeItems(stop expr.Interrupter, n int) error {
 	return err
 }
 
-// restart has all items asked for again, but those that live nowhere.
+// restart marks all items as unfinished, except those without a location.
 func (j *job) restart() {
 	for i := range j.items {
 		if it := &j.items[i]; !it.nowhere {
@@ -106,7 +105,7 @@ func (j *job) restart() {
 	}
 }
 
-// home gives an item the location of the static rule.
+// home sets an item's location to its home partition under static placement.
 func (j *job) home(it *item) error {
 	l := j.snap.Home(j.table, it.ID)
 	if l.Partition == 0 {
@@ -116,8 +115,8 @@ func (j *job) home(it *item) error {
 	return nil
 }
 
-// locate finds out where the items live that are not done and have no location.
-// Items that live nowhere are done then.
+// locate finds the locations of the unfinished items that lack one. Items without a directory entry are marked
+// done.
 func (j *job) locate(ctx context.Context) error {
 	misses, doubts := 0, 0
 	for i := range j.items {
@@ -157,7 +156,8 @@ func (j *job) locate(ctx context.Context) error {
 	return nil
 }
 
-// ask asks for what the cache lacks, of a table that is not static.
+// locateMisses asks the directory for the items that are not in the cache. It is only for tables that are not
+// static.
 func (j *job) ask(ctx context.Context, count int) error {
 	ids, at := j.pick(count, func(it *item) bool { return it.part == 0 && !it.doubt })
 	stop := j.f.locating()
@@ -177,7 +177,7 @@ func (j *job) ask(ctx context.Context, count int) error {
 		case l.Partition != 0:
 			it.follow(l.Location, plan.FromOracle, l.Arriving)
 		case l.Cached:
-			it.doubt = true // a cache does not decide that something does not exist
+			it.doubt = true // only the oracle can confirm that an object does not exist
 		default:
 			it.missing()
 		}
@@ -185,8 +185,8 @@ func (j *job) ask(ctx context.Context, count int) error {
 	return nil
 }
 
-// confirm asks the oracle's leader about the items in doubt. An item whose
-// location stands is asked for again where it is.
+// confirm asks the oracle's leader about the items with needsConfirm set. If an item's location is unchanged, it is
+// retried there after a pause.
 func (j *job) confirm(ctx context.Context, count int) error {
 	ids, at := j.pick(count, func(it *item) bool { return it.doubt })
 	located, err := j.leader(ctx, ids)
@@ -209,8 +209,7 @@ func (j *job) confirm(ctx context.Context, count int) error {
 			continue
 		}
 		if before.Partition == it.part && before.Version == it.Version {
-			// The partition and the oracle do not agree yet: slots or an object are
-			// on their way.
+			// The partition and the oracle disagree for now, because slots or an object are being moved.
 			j.wait.wanted = true
 			if !j.table.Placement.Static {
 				stand = append(stand, it.ID)
@@ -218,14 +217,15 @@ func (j *job) confirm(ctx context.Context, count int) error {
 		}
 	}
 	if len(stand) > 0 && j.round > 2 {
-		// Or the object was never created, and the floor has passed its location: it is given
-		// another one. The oracle keeps what exists.
+		// Alternatively, the object was never created, and its location version is now below the partition's floor
+		// (the oldest version that it remembers). Release the location so that the object gets a new one. The
+		// oracle keeps the entries of existing objects.
 		j.x.deps.Directory.Release(stand)
 	}
 	return nil
 }
 
-// leader asks the oracle's leader.
+// askOracleLeader looks up locations on the oracle's leader, bypassing the cache.
 func (j *job) leader(ctx context.Context, ids []object.ID) ([]catalog.Located, error) {
 	stop := j.f.locating()
 	defer stop()
@@ -237,7 +237,7 @@ func (j *job) leader(ctx context.Context, ids []object.ID) ([]catalog.Located, e
 		return nil, internalError("Confirm answered %d of %d ids", len(located), len(ids))
 	}
 	if j.table.Placement.Static {
-		// The slots may have changed hands meanwhile, too.
+		// Slots may also have been reassigned.
 		if err := j.x.deps.Catalog.RefreshPlaces(ctx); err != nil {
 			return nil, j.x.unasked(ctx, err)
 		}
@@ -246,7 +246,7 @@ func (j *job) leader(ctx context.Context, ids []object.ID) ([]catalog.Located, e
 	return located, nil
 }
 
-// pick lists the items that are not done and satisfy which.
+// pick returns the ids and indexes of the unfinished items that satisfy which.
 func (j *job) pick(count int, which func(*item) bool) (ids []object.ID, at []int) {
 	ids, at = make([]object.ID, 0, count), make([]int, 0, count)
 	for i := range j.items {
@@ -257,12 +257,12 @@ func (j *job) pick(count int, which func(*item) bool) (ids []object.ID, at []int
 	return ids, at
 }
 
-// elsewhere takes what a partition said of objects that it does not own. The
-// other objects of the group stay where they are believed to be.
+// handleRedirects applies a partition's redirects for objects that it does not own. The other objects of the batch
+// keep their presumed location.
 func (j *job) elsewhere(g group, redirects []command.Redirect) {
 	j.x.deps.Directory.Learn(redirects)
 	j.f.redirected(len(redirects))
-	if len(redirects) == 0 { // says nothing: ask about all
+	if len(redirects) == 0 { // no details, so confirm every item
 		for _, i := range g.at {
 			j.items[i].doubt = !j.items[i].own
 		}
@@ -289,7 +289,7 @@ func (j *job) elsewhere(g group, redirects []command.Redirect) {
 		switch {
 		case !ok:
 		case l.Partition == 0 || l.Version <= it.Version:
-			// The transaction's own object exists wherever the oracle knows it to be.
+			// The transaction's own write exists regardless of the location that the oracle has for it.
 			it.doubt = !it.own
 		default:
 			j.fresh, it.followed = j.fresh || !it.followed, true
@@ -298,18 +298,18 @@ func (j *job) elsewhere(g group, redirects []command.Redirect) {
 	}
 }
 
-// absent takes a partition's word that it has no value of some items of the
-// group (indexes into it). Where that is not final yet, the items stay to be
-// asked for, and again tells so.
+// handleAbsent processes a partition's report that some items of a batch do not exist. absent holds indexes into
+// the batch. Items whose absence is not final stay unfinished, and again is true if any must be requested again.
 func (j *job) absent(ctx context.Context, g group, absent []int) (again bool, err error) {
 	count := 0
 	for _, n := range absent {
 		if n < 0 || n >= len(g.at) {
-			return false, internalError("a partition's answer names target %d of %d", n, len(g.at))
+			return false, internalError("partition's answer refers to target %d of %d", n, len(g.at))
 		}
 		it := &j.items[g.at[n]]
-		// Also what the oracle has told may be old when it is used: below the floor the
-		// partition has forgotten what left it. The home of a static object never does.
+		// Even a location from the oracle may be outdated by the time it is used, and a partition forgets departed
+		// objects once its floor (the oldest location version that it remembers) has passed them. Only the home
+		// partition of a static object never forgets.
 		it.done = it.from == plan.FromHome || it.own
 		if !it.done {
 			count++
@@ -334,8 +334,8 @@ func (j *job) absent(ctx context.Context, g group, absent []int) (again bool, er
 		case l.Partition == it.part && l.Version == it.Version:
 			it.done, it.from = true, plan.FromOracle
 		case l.Partition != 0 && l.Version < it.Version:
-			// The directory hears of a move when it has ended. Until then nothing leaves
-			// the partition that it has come to.
+			// The directory learns of a move only when it has finished. Until then the object cannot leave the
+			// destination.
 			it.done = true
 		case l.Partition != 0:
 			it.follow(l, plan.FromOracle, located[n].Arriving)
@@ -352,9 +352,8 @@ func (j *job) absent(ctx context.Context, g group, absent []int) (again bool, er
 	return again, nil
 }
 
-// stillNowhere asks the oracle again about items that had no location, where others
-// have been read meanwhile: so that all are as they were at one moment. It reports
-// whether one has a location now.
+// recheckUnlocated asks the oracle again about the items that had no location. It is called after the other items
+// were read, so that all results are valid at one instant. It reports whether any item has a location now.
 func (j *job) stillNowhere(ctx context.Context) (changed bool, err error) {
 	count := 0
 	for i := range j.items {
@@ -384,11 +383,12 @@ func (j *job) stillNowhere(ctx context.Context) (changed bool, err error) {
 	return changed, nil
 }
 
-// maxSpared bounds the rounds that do not count, as many times as Config.MaxRounds.
+// freeRoundsFactor limits the rounds that do not count towards Config.MaxRounds, as a multiple of MaxRounds.
 const maxSpared = 16
 
-// next begins another round; it fails when there have been too many. Of thousands of objects some may be moved in each
-// round: it does not count where others were elsewhere than before.
+// nextRound starts another round, or fails if there have been too many. Among thousands of objects, some may move
+// during every round. A round therefore does not count if it redirected objects that had not been redirected
+// before.
 func (j *job) next(ctx context.Context) error {
 	if j.fresh && len(j.items) > 1 && j.spared < maxSpared*j.x.cfg.MaxRounds {
 		j.fresh = false
@@ -400,12 +400,12 @@ func (j *job) next(ctx context.Context) error {
 		return errChased(j.what())
 	}
 	if j.round > 3 {
-		j.wait.wanted = true // something moves as fast as we follow
+		j.wait.wanted = true // an object is moving as fast as it is followed
 	}
-	return j.wait.pause(ctx, "it waits for an object")
+	return j.wait.pause(ctx, "it is waiting for an object")
 }
 
-// what names the objects in an error.
+// describeObjects describes the unfinished objects for an error message.
 func (j *job) what() string {
 	n := 0
 	for i := range j.items {
@@ -414,7 +414,7 @@ func (j *job) what() string {
 		}
 	}
 	if j.table.IndexEntries {
-		return "an entry of an index"
+		return "an index entry"
 	}
 	if n == 1 {
 		return "an object of table \"" + j.table.Name + "\""

@@ -11,26 +11,24 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// keyRows reads objects that are named by their ids, all at one instant: those of one
-// partition from its newest state, those of several from a snapshot. Where one
-// turns out to live elsewhere, or the oracle does not confirm its absence, all are read
-// again.
+// pointReadRows reads objects by id, all at one instant. It reads the latest state if they are in one partition,
+// and a snapshot otherwise. If an object has moved, or the oracle does not confirm its absence, all objects are
+// read again.
 //
-// With one object, in one partition, it allocates what the read itself needs and
-// starts no goroutine.
+// A read of a single object starts no goroutine and allocates only for the read itself.
 type keyRows struct {
 	job
 	read  command.Read
 	width int
-	held  *memory.Hold // the execution's
-	lock  *plan.Lock   // of what is read; nil: none
+	held  *memory.Hold // the execution's memory
+	lock  *plan.Lock   // lock to take on the objects; nil for none
 
 	inPlace bool // see DecodeInPlace
 
 	begun    bool
-	complete bool // all rows were given out
+	complete bool // all rows have been returned
 	groups   []group
-	answers  []answer // of the groups that are not given out yet
+	answers  []answer // responses whose rows have not all been returned yet
 
 	row     []datum.Datum
 	oneRoom [1]command.Target
@@ -38,12 +36,12 @@ type keyRows struct {
 	oneAns  [1]answer
 }
 
-// answer is what one partition said.
+// readResponse is a partition's response to one batch of a point read.
 type answer struct {
 	group group
 	chunk *command.Chunk
 	err   error
-	at    int // rows given out
+	at    int // number of rows already returned from chunk
 }
 
 func (r *keyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
@@ -69,7 +67,7 @@ func (r *keyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if err != nil {
 			return nil, false, lost(ctx, err)
 		}
-		if chunk.Err != nil { // what it rests on is noted
+		if chunk.Err != nil { // the reads that caused it are already recorded
 			return nil, false, chunk.Err
 		}
 		r.f.chunk(chunk)
@@ -79,7 +77,7 @@ func (r *keyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return nil, false, nil
 }
 
-// fetch asks until the answers are all of one instant, and final.
+// fetch repeats the read until all responses are final and from the same instant.
 func (r *keyRows) fetch(ctx context.Context) error {
 	for {
 		again, err := r.ask(ctx)
@@ -105,7 +103,7 @@ func (r *keyRows) fetch(ctx context.Context) error {
 	}
 }
 
-// hold takes the memory of the answers.
+// hold charges the memory of the responses.
 func (r *keyRows) hold(ctx context.Context) error {
 	size := int64(0)
 	for i := range r.answers {
@@ -116,8 +114,7 @@ func (r *keyRows) hold(ctx context.Context) error {
 	return r.held.Add(ctx, size)
 }
 
-// ask sends one round of reads and takes the answers. again says that another round is
-// needed.
+// readRound sends one round of reads and processes the responses. again is true if another round is needed.
 func (r *keyRows) ask(ctx context.Context) (again bool, err error) {
 	if err := r.locate(ctx); err != nil {
 		return false, err
@@ -166,10 +163,10 @@ func (r *keyRows) ask(ctx context.Context) (again bool, err error) {
 	return again, nil
 }
 
-// zeroIndex is the group of the only item. It is not changed.
+// zeroIndex is the index list of a batch with a single item. It must not be modified.
 var zeroIndex = [1]int{0}
 
-// send fills the answers: here for one partition, in parallel for several.
+// send sends the batches and stores the responses. A single batch is sent inline, and several in parallel.
 func (r *keyRows) send(ctx context.Context) error {
 	switch len(r.groups) {
 	case 0:
@@ -196,7 +193,7 @@ func (r *keyRows) send(ctx context.Context) error {
 	return nil
 }
 
-// sendLocking locks and reads what one partition has, in one call.
+// sendLocking locks and reads the objects of one partition in a single call.
 func (r *keyRows) sendLocking(ctx context.Context, a answer) error {
 	r.read.View.Lock = r.tx.lockRequest(r.lock.Mode, r.lock.Wait)
 	ctx, stop := lockTime(ctx, r.tx.lockTime)
@@ -207,12 +204,12 @@ func (r *keyRows) sendLocking(ctx context.Context, a answer) error {
 		return nil
 	}
 	if a.chunk.Err != nil && a.chunk.Grant == (command.LockGrant{}) {
-		return a.chunk.Err // nothing was locked, or read
+		return a.chunk.Err // nothing was locked or read
 	}
 	return r.tx.locked(a.group, r.items, r.lock.Mode, a.chunk.Grant)
 }
 
-// sendAll reads from a snapshot; with MaxStaleness from whatever state replicas have.
+// sendAll reads several batches from one snapshot, or, with MaxStaleness, from the current state of each replica.
 func (r *keyRows) sendAll(ctx context.Context) error {
 	var from Snapshot
 	if r.lock != nil {
@@ -230,7 +227,7 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 	var wait sync.WaitGroup
 	slots := make(chan struct{}, r.x.cfg.Parallelism)
 	come := arrivals{held: r.held}
-	defer come.release() // hold takes it again where the answers are final
+	defer come.release() // hold charges it again once the responses are final
 	for i, g := range r.groups {
 		if ctx.Err() != nil {
 			break
@@ -253,7 +250,7 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 			a.chunk, a.err = r.x.read(ctx, from, g.part, r.table, &read, r.f)
 			if a.err == nil {
 				if a.err = come.add(ctx, chunkBytes(a.chunk)); a.err != nil {
-					a.chunk = &command.Chunk{Cursor: a.chunk.Cursor} // for drop
+					a.chunk = &command.Chunk{Cursor: a.chunk.Cursor} // keep the cursor so that drop can close it
 				}
 			}
 			r.answers[i] = a
@@ -266,12 +263,13 @@ func (r *keyRows) sendAll(ctx context.Context) error {
 	return nil
 }
 
-// arrivals holds the memory of answers as they come: there may be hundreds, each with a large row.
+// responseMemory charges the memory of responses as they arrive. There may be hundreds of them, each with a large
+// row.
 type arrivals struct {
-	mu    sync.Mutex // guards what follows, and the account of held
+	mu    sync.Mutex // guards the fields below and held's account
 	held  *memory.Hold
 	bytes int64
-	err   error // the first refusal, which is that of all later ones
+	err   error // the first allocation failure, also returned by all later calls
 }
 
 func (a *arrivals) add(ctx context.Context, bytes int64) error {
@@ -286,10 +284,10 @@ func (a *arrivals) add(ctx context.Context, bytes int64) error {
 }
 
 func (a *arrivals) release() {
-	_ = a.held.Add(context.Background(), -a.bytes) // what is given back is not refused
+	_ = a.held.Add(context.Background(), -a.bytes) // releasing memory cannot fail
 }
 
-// refused takes a refusal for where objects live.
+// handleRejection processes a rejection that concerns the location of objects.
 func (j *job) refused(g group, refusal *command.Refusal) {
 	if j.tx != nil {
 		j.tx.learn(refusal.Objects)
@@ -298,13 +296,13 @@ func (j *job) refused(g group, refusal *command.Refusal) {
 		j.elsewhere(g, refusal.Objects)
 		return
 	}
-	for _, i := range g.at { // awaited for too long
+	for _, i := range g.at { // the partition has waited too long for an object to arrive
 		j.items[i].doubt = !j.items[i].own
 	}
 }
 
-// note tells the transaction what was read, and has it checked that it is of one
-// state with what was read before. Then comes the error of the statement, if it fails.
+// note adds the reads to the transaction's read set and validates that they are consistent with earlier reads. It
+// then returns the statement's own error, if any.
 func (r *keyRows) note(ctx context.Context) error {
 	if r.tx != nil && !r.tx.opts.ReadCommitted {
 		if err := r.noteReads(ctx); err != nil {
@@ -322,11 +320,11 @@ func (r *keyRows) note(ctx context.Context) error {
 func (r *keyRows) noteReads(ctx context.Context) error {
 	for i := range r.answers {
 		a := &r.answers[i]
-		if a.chunk.Err != nil && a.chunk.Revisions == nil { // it has read nothing
+		if a.chunk.Err != nil && a.chunk.Revisions == nil { // the partition failed before reading anything
 			continue
 		}
 		if len(a.chunk.Revisions) != len(a.group.at) {
-			return internalError("partition %d told %d revisions of %d objects", a.group.part, len(a.chunk.Revisions), len(a.group.at))
+			return internalError("partition %d returned %d revisions for %d objects", a.group.part, len(a.chunk.Revisions), len(a.group.at))
 		}
 		if !a.group.more {
 			r.tx.told(a.group.part, &a.chunk.Changes)
@@ -347,7 +345,7 @@ func (r *keyRows) noteReads(ctx context.Context) error {
 	return r.tx.finishJob(ctx, &r.job, r.groups, command.LockGrant{})
 }
 
-// drop gives up the answers of a round.
+// drop discards the responses of a round and closes their cursors.
 func (r *keyRows) drop() {
 	for i := range r.answers {
 		if a := &r.answers[i]; a.chunk != nil && !a.chunk.Cursor.IsZero() {

@@ -13,37 +13,38 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// An INSERT whose rows take more than loadBytes of memory, or a quarter of what a transaction may keep, writes them to disk. Where
-// the session is short of memory it does so from leastLoadBytes on.
+// An INSERT spills its rows to disk once they exceed bulkLoadBytes or a quarter of the transaction size limit. If
+// the session is short of memory, it spills from minBulkLoadBytes on.
 const (
 	loadBytes      = 16 << 20
 	leastLoadBytes = 1 << 20
 )
 
-// runOfEntries bounds the keys of the entries that are sorted together: they can be much longer than their rows.
+// entryRunBytes limits the total key size of the index entries in one sorted run. Index keys can be much longer
+// than their rows.
 const runOfEntries = 2 << 20
 
-// loading is an INSERT whose rows go to disk when they become many, to be loads of its transaction.
+// bulkLoader spills the rows of a large INSERT to disk and turns them into bulk loads of the transaction.
 type loading struct {
 	in *insertion
-	c  *constraints // nil: none
-	// loads has that of the rows, and then one for each global index; nil: all rows are in memory so far.
+	c  *constraints // nil if there are no multi-row constraints
+	// loads has one bulk load for the rows, followed by one for each global index. It is nil until the first spill.
 	loads []*load
-	rows  []spilled.Row // room for those that are written next
-	held  memory.Hold   // for in.made
-	disk  memory.Hold   // for loads
-	alone bool          // it has begun the statement's transaction
+	rows  []spilled.Row // reusable buffer for the rows to spill next
+	held  memory.Hold   // memory of in.newRows
+	disk  memory.Hold   // buffer memory of loads
+	alone bool          // true if the loader started the statement's transaction
 }
 
-// mayLoad lets the rows go to disk, unless the statement needs all of them in memory.
+// enableBulkLoad allows the rows to spill to disk, unless the statement needs all of them in memory.
 func (in *insertion) mayLoad(c *constraints) {
 	e, n := in.e, in.n
 	switch {
 	case n.Source == nil || e.settings.Disk == nil || e.traces() || e.tx != nil && (e.tx.opts.ReadOnly || e.tx.readsOnly):
 	case n.Returning || n.Conflict != command.ConflictFails || n.Updates != nil || e.plan.Changes():
-		in.inMemory = "With ON CONFLICT, RETURNING or changes in WITH, all rows are kept in memory."
+		in.inMemory = "With ON CONFLICT, RETURNING or a data-modifying WITH clause, all rows are kept in memory."
 	case c != nil && slices.ContainsFunc(c.keys, func(k *catalog.ForeignKey) bool { return k.Parent == n.Table.OID }):
-		in.inMemory = "All rows are kept in memory where the table has a foreign key to itself: add that afterwards."
+		in.inMemory = "All rows are kept in memory if the table has a foreign key to itself. Add the foreign key after loading."
 	case c != nil && slices.ContainsFunc(c.indexes, func(x *catalog.Index) bool { return e.tx.defers(x.OID, x.Deferrable, x.Deferred) }):
 		in.inMemory = "All rows are kept in memory while a unique constraint of the table is deferred."
 	default:
@@ -52,15 +53,17 @@ func (in *insertion) mayLoad(c *constraints) {
 	}
 }
 
-// used reports whether the rows are to be a load: they are many, or the transaction has loads of the table that are to stay on disk.
+// used reports whether the rows must become a bulk load: either they have spilled, or the transaction has earlier
+// bulk loads of the table that should stay on disk.
 func (l *loading) used() bool {
 	return l != nil && (l.loads != nil || l.in.e.tx.staysLoaded(l.in.n.Table))
 }
 
-// findsRepeated reports whether rows may have the same key until check finds that out: they go to disk, and nothing else is done with them.
+// defersDuplicateCheck reports whether detecting duplicate keys can be left to check, because the rows are only
+// written to disk.
 func (l *loading) findsRepeated() bool { return l != nil && l.loads != nil && !l.in.wide }
 
-// made takes the memory of the row that was made last, or makes room.
+// chargeRow charges the memory of the latest row, or spills the buffered rows.
 func (l *loading) made(ctx context.Context, bytes int64) error {
 	switch size := l.in.size; {
 	case size >= min(loadBytes, l.in.e.x.cfg.TransactionBytes/4):
@@ -72,7 +75,7 @@ func (l *loading) made(ctx context.Context, bytes int64) error {
 	return l.spill(ctx)
 }
 
-// begin makes the loads, and a transaction for them where there is none.
+// begin creates the bulk loads, and starts a transaction if there is none.
 func (l *loading) begin() error {
 	e, t := l.in.e, l.in.n.Table
 	if l.alone = e.tx == nil; l.alone {
@@ -92,7 +95,7 @@ func (l *loading) begin() error {
 	return nil
 }
 
-// spill writes the rows that were made to disk, with their entries. Their parents are looked for now.
+// spill writes the buffered rows and their index entries to disk. It also checks their foreign keys.
 func (l *loading) spill(ctx context.Context) error {
 	in := l.in
 	if l.loads == nil {
@@ -185,10 +188,11 @@ func (l *loading) findParents(ctx context.Context) error {
 	if err == nil {
 		err = sub.tx.keep(ctx)
 	}
-	return whyMemory(err, "The key of each row that a foreign key refers to is kept in memory: add the foreign key afterwards.")
+	return whyMemory(err, "The key of each row that a foreign key references is kept in memory. Add the foreign key after loading.")
 }
 
-// finish sees to it that no key is taken, and gives the loads to the transaction. It commits that if it has begun it.
+// finish checks for duplicate keys and hands the bulk loads to the transaction. It commits the transaction if the
+// loader started it.
 func (l *loading) finish(ctx context.Context) error {
 	if err := l.spill(ctx); err != nil {
 		return err
@@ -216,7 +220,7 @@ func (l *loading) finish(ctx context.Context) error {
 	return err
 }
 
-// close gives up what the transaction has not got.
+// close releases everything that was not handed to the transaction.
 func (l *loading) close() {
 	for _, one := range l.loads {
 		one.rows.Release()
@@ -228,8 +232,8 @@ func (l *loading) close() {
 	}
 }
 
-// check fails if an id is twice in load number i, or also in an earlier one, or if the object exists. Nothing counts as read by that:
-// partitions look once more when they stage the load.
+// check fails if an id in bulk load i occurs twice, occurs in an earlier bulk load, or belongs to an existing
+// object. It adds nothing to the read set, because partitions check again when they stage the bulk load.
 func (l *loading) check(ctx context.Context, i int) error {
 	one, tx := l.loads[i], l.in.e.tx
 	if one.rows.Count() == 0 {
@@ -241,7 +245,7 @@ func (l *loading) check(ctx context.Context, i int) error {
 			sets = append(sets, earlier.rows)
 		}
 	}
-	atCommit := tx.single && len(l.loads) == 1 // that is a part of the statement, and goes through the rows anyway
+	atCommit := tx.single && len(l.loads) == 1 // the commit is part of the statement and scans the rows anyway
 	if len(sets) > 1 || !one.rows.Ascending() && !atCommit {
 		var last object.ID
 		err := spilled.Each(ctx, sets, func(rows []spilled.Row) error {
@@ -264,12 +268,12 @@ func (l *loading) check(ctx context.Context, i int) error {
 	return spilled.Each(ctx, sets[:1], func(rows []spilled.Row) error { return l.createTaken(ctx, i, rows, occupied) })
 }
 
-// duplicate is the error about a row of load number i whose key another one has.
+// duplicate returns the unique violation error for a row of bulk load i.
 func (l *loading) duplicate(i int, row *spilled.Row) error {
 	return l.loads[i].duplicate(row.Row, l.in.e.env.Format)
 }
 
-// occupied reports whether there may be objects in the range of a load.
+// occupied reports whether objects may already exist in the key range of a bulk load.
 func (l *loading) occupied(ctx context.Context, one *load) (bool, error) {
 	e := l.in.e
 	parts, err := e.partitions()
@@ -288,8 +292,9 @@ func (l *loading) occupied(ctx context.Context, one *load) (bool, error) {
 	return false, nil
 }
 
-// createTaken creates, as a small INSERT would, those rows of load number i that exist or that the transaction has written. That fails unless they
-// were deleted. Partitions are asked only where the range is occupied.
+// createConflicting uses the ordinary INSERT path for those rows of bulk load i that already exist or that the
+// transaction has written. This fails unless the existing rows were deleted. Partitions are asked only if the range
+// is occupied.
 func (l *loading) createTaken(ctx context.Context, i int, rows []spilled.Row, occupied bool) error {
 	e, t := l.in.e.step(ctx, l.in.e.tx), l.loads[i].of
 	defer e.Close()

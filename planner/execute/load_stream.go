@@ -13,20 +13,20 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
-// A batch of a load is what spilled.Each gives at once. Where partitions write in place, a batch costs them less than its way
-// there and back: it is several such pieces then, within these bounds.
+// A bulk load batch is normally one piece, as delivered by spilled.Each. If partitions write the rows in place,
+// processing a piece is faster than the round trip, so several pieces are combined within these limits.
 const (
 	maxPieces     = 4
 	maxBatchBytes = 2 << 20
 	maxPartBytes  = 640 << 10
-	// rowOverhead is what a row takes in a command beside its id and its values.
+	// rowOverhead is the size of a row in a command, excluding its id and values.
 	rowOverhead = 16
 )
 
-// batchBytes is about the memory that a load takes on its way to the partitions.
+// batchBytes is the approximate memory needed to stream a bulk load to the partitions.
 const batchBytes = 8 << 20
 
-// stream has all loads staged, and fails where an id comes twice.
+// streamBulkLoads stages all bulk loads in the partitions. It fails if an id occurs twice.
 func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
 	for table, sets := range t.loads.byTable() {
 		if err := t.streamTable(ctx, t.print.Table(table), sets, stage); err != nil {
@@ -36,7 +36,8 @@ func (t *Transaction) stream(ctx context.Context, stage command.Stage) error {
 	return nil
 }
 
-// streamTable is stream of one table. The next batch is made ready while one is staged.
+// streamTable stages the bulk loads of one table. It prepares the next batch while the previous one is being
+// staged.
 func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, sets []*spilled.Rows, stage command.Stage) error {
 	next, sent := &loadBatch{t: t, table: table}, &loadBatch{t: t, table: table}
 	defer func() { sent.staging.Wait() }()
@@ -67,18 +68,20 @@ func (t *Transaction) streamTable(ctx context.Context, table *catalog.Table, set
 	return err
 }
 
-// loadBatch is new objects of one table on their way to the partitions. It is used again and again.
+// bulkLoadBatch is a batch of new objects of one table that is being sent to the partitions. It is reused for later
+// batches.
 type loadBatch struct {
 	t     *Transaction
 	table *catalog.Table
-	// direct has those of a static table by where they were to live when they were made, and pieces counts the calls of add.
+	// direct holds the objects of a static table, by the partition that was chosen when they were inserted. pieces
+	// counts the calls of add.
 	direct map[object.PartitionID]*directPart
 	pieces int
-	// proposal finds out where they are to live: for other tables, and for what was refused.
+	// txnRouter locates the objects of other tables, and objects that were rejected.
 	*proposal
 	parts []command.Share
 
-	staging sync.WaitGroup // has what follows for itself
+	staging sync.WaitGroup // the staging goroutine owns the fields below while it runs
 	votes   []*command.Vote
 	err     error
 }
@@ -88,7 +91,7 @@ type directPart struct {
 	bytes   int
 }
 
-// add takes the rows that the transaction has not written since.
+// add appends rows to the batch, skipping those that the transaction has overwritten since.
 func (b *loadBatch) add(ctx context.Context, rows []spilled.Row) error {
 	if print := b.t.print; print.Wrote(b.table.ID) {
 		rows = slices.DeleteFunc(rows, func(r spilled.Row) bool { _, own := print.Own(r.ID); return own })
@@ -112,7 +115,7 @@ func (b *loadBatch) add(ctx context.Context, rows []spilled.Row) error {
 	return nil
 }
 
-// hasRoom reports whether one more piece fits, if it is like those before.
+// hasCapacity reports whether another piece of average size fits in the batch.
 func (b *loadBatch) hasRoom() bool {
 	all, largest := 0, 0
 	for _, part := range b.direct {
@@ -122,12 +125,12 @@ func (b *loadBatch) hasRoom() bool {
 	return n > 0 && n < maxPieces && all+all/n <= maxBatchBytes && largest+largest/n <= maxPartBytes
 }
 
-// shareDirect makes parts of what add has taken.
+// buildDirectParts converts the objects in direct to transaction parts.
 func (b *loadBatch) shareDirect() {
 	tables := []command.TableVersion{{Table: b.table.ID, Schema: b.table.Version}}
 	for _, p := range slices.Sorted(maps.Keys(b.direct)) {
 		part := b.direct[p]
-		if len(part.effects) == 0 { // rows may come partition after partition: its memory is not kept
+		if len(part.effects) == 0 { // free the buffer, since rows may arrive one partition at a time
 			delete(b.direct, p)
 			continue
 		}
@@ -137,7 +140,7 @@ func (b *loadBatch) shareDirect() {
 	b.pieces = 0
 }
 
-// propose makes the parts of some rows by a proposal.
+// route locates rows with a txnRouter and builds their transaction parts.
 func (b *loadBatch) propose(ctx context.Context, rows []spilled.Row) (err error) {
 	room, objects := make([]footprint.Object, len(rows)), make([]*footprint.Object, len(rows))
 	for i, r := range rows {
@@ -157,7 +160,7 @@ func (b *loadBatch) shareOut(ctx context.Context) (err error) {
 	return err
 }
 
-// send has the batch staged in the background.
+// send starts staging the batch in the background.
 func (b *loadBatch) send(stage command.Stage) {
 	if b.pieces > 0 {
 		b.shareDirect()
@@ -170,8 +173,8 @@ func (b *loadBatch) send(stage command.Stage) {
 	}
 }
 
-// finish returns when all that was sent is staged: what partitions have refused is sent again. It reports whether that was
-// written in place.
+// finish waits until the whole batch is staged, resending objects that partitions rejected. It reports whether the
+// batch was written in place.
 func (b *loadBatch) finish(ctx context.Context, stage command.Stage) (inPlace bool, err error) {
 	for len(b.parts) > 0 {
 		if b.staging.Wait(); b.err != nil || !slices.ContainsFunc(b.votes, func(v *command.Vote) bool { return !v.Yes() }) {
@@ -186,7 +189,7 @@ func (b *loadBatch) finish(ctx context.Context, stage command.Stage) (inPlace bo
 	return false, nil
 }
 
-// keepRefused makes new parts of the objects that were not staged.
+// requeueRejected builds new transaction parts from the objects that were not staged.
 func (b *loadBatch) keepRefused(ctx context.Context) error {
 	var rows []spilled.Row
 	for i, v := range b.votes {
@@ -204,7 +207,7 @@ func (b *loadBatch) keepRefused(ctx context.Context) error {
 			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row})
 		}
 	}
-	if b.proposal == nil { // it hears the refusals once more
+	if b.proposal == nil { // the new router will receive the same rejections again
 		return b.propose(ctx, rows)
 	}
 	if _, err := b.take(ctx, b.parts, b.votes); err != nil {
@@ -213,7 +216,7 @@ func (b *loadBatch) keepRefused(ctx context.Context) error {
 	return b.shareOut(ctx)
 }
 
-// leaveOut removes the objects of a partition.
+// removePartition removes the objects that are located in partition p.
 func (b *proposed) leaveOut(p object.PartitionID) {
 	n := 0
 	for i := range b.items {

@@ -15,17 +15,18 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 )
 
-// load is objects that a statement has created, and that wait on disk for COMMIT. No id is in two loads. Where the footprint
-// has written one of them, that counts. Whatever reads or writes the table calls readBack first.
+// bulkLoad is a set of objects that a statement has created and that wait on disk for COMMIT. No id is in two bulk
+// loads. A write of the same id in the read/write set takes precedence. Code that reads or writes the table must
+// call readBackBulkLoads first.
 type load struct {
 	table      object.TableID
-	of         *catalog.Table // of the objects: table, or the entries of one of its indexes
-	index      *entries       // that index; nil for rows
+	of         *catalog.Table // the table itself, or the entry table of one of its indexes
+	index      *entries       // the index whose entries are loaded; nil for table rows
 	rows       *spilled.Rows
-	savepoints int // that it lies behind
+	savepoints int // number of savepoints that were created before this bulk load
 }
 
-// duplicate is the error about one of its objects whose key another one has.
+// duplicate returns the unique violation error for one of the bulk load's objects.
 func (l *load) duplicate(row []byte, f *datum.Format) error {
 	values := make([]datum.Datum, len(l.of.Columns))
 	if err := datum.DecodeRow(row, values, nil, nil); err != nil {
@@ -37,24 +38,24 @@ func (l *load) duplicate(row []byte, f *datum.Format) error {
 	return command.DuplicateKey(l.of, values, f)
 }
 
-// loads are those of a transaction.
+// bulkLoadSet holds the bulk loads of a transaction.
 type loads struct {
-	space *spill.Space // nil before the first
+	space *spill.Space // nil until the first bulk load
 	list  []*load
-	bytes int64 // of memory
+	bytes int64 // memory used by the bulk loads
 }
 
-// begin makes a load that is empty, and not in the list.
+// begin returns an empty bulk load, without adding it to the list.
 func (l *loads) begin(disk *spill.Account, table, of *catalog.Table) *load {
 	if l.space == nil {
-		l.space = disk.Space(nil) // its buffers are counted with the rows
+		l.space = disk.Space(nil) // its buffers are charged together with the rows
 	}
 	return &load{table: table.ID, of: of, rows: spilled.New(l.space)}
 }
 
 func (l *loads) none() bool { return len(l.list) == 0 }
 
-// drop removes some loads.
+// drop removes the bulk loads that satisfy which.
 func (l *loads) drop(which func(*load) bool) {
 	l.list = slices.DeleteFunc(l.list, func(one *load) bool {
 		if !which(one) {
@@ -66,12 +67,12 @@ func (l *loads) drop(which func(*load) bool) {
 	})
 }
 
-// rollbackTo drops the loads behind the newest of so many savepoints.
+// rollbackTo drops the bulk loads that were created after the given savepoint.
 func (l *loads) rollbackTo(savepoints int) {
 	l.drop(func(one *load) bool { return one.savepoints >= savepoints })
 }
 
-// release notes that so many savepoints are left.
+// release adjusts the bulk loads to the number of remaining savepoints.
 func (l *loads) release(savepoints int) {
 	for _, one := range l.list {
 		one.savepoints = min(one.savepoints, savepoints)
@@ -83,7 +84,7 @@ func (l *loads) close() {
 	*l = loads{}
 }
 
-// byTable are the rows of the loads, by the table of their objects.
+// byTable returns the rows of the bulk loads, grouped by the table that stores them.
 func (l *loads) byTable() map[object.TableID][]*spilled.Rows {
 	sets := make(map[object.TableID][]*spilled.Rows)
 	for _, one := range l.list {
@@ -94,7 +95,7 @@ func (l *loads) byTable() map[object.TableID][]*spilled.Rows {
 	return sets
 }
 
-// spans has a range for each table, which contains its loads; ascending.
+// spans returns one key range per table that covers its bulk loads, in ascending order.
 func (l *loads) spans() (spans []command.Span) {
 	sets := l.byTable()
 	for _, table := range slices.Sorted(maps.Keys(sets)) {
@@ -107,7 +108,7 @@ func (l *loads) spans() (spans []command.Span) {
 	return spans
 }
 
-// addLoaded takes over the loads of a statement.
+// adoptBulkLoads takes ownership of a statement's bulk loads.
 func (t *Transaction) addLoaded(ctx context.Context, list []*load) error {
 	for _, one := range list {
 		one.savepoints = t.print.Savepoints()
@@ -124,15 +125,17 @@ func (t *Transaction) addLoaded(ctx context.Context, list []*load) error {
 	return t.keep(ctx)
 }
 
-// loaded reports whether there is a load of the objects of a table. t may be nil.
+// hasBulkLoad reports whether the transaction has a bulk load for a table. t may be nil.
 func (t *Transaction) loaded(table object.TableID) bool {
 	return t != nil && slices.ContainsFunc(t.loads.list, func(one *load) bool { return one.of.ID == table })
 }
 
-// manyLoads of a table are read back, if they fit, where a statement has a few rows more: each load has buffers of its own.
+// maxSmallBulkLoads is the number of bulk loads of one table from which a small INSERT reads them back into memory,
+// if they fit, instead of adding another. Each bulk load has its own buffers.
 const manyLoads = 16
 
-// staysLoaded reports whether a few new rows of a table are better one more load. t may be nil.
+// prefersBulkLoad reports whether a small INSERT into a table should add another bulk load instead of reading the
+// existing ones back. t may be nil.
 func (t *Transaction) staysLoaded(table *catalog.Table) bool {
 	if !t.loaded(table.ID) {
 		return false
@@ -141,12 +144,12 @@ func (t *Transaction) staysLoaded(table *catalog.Table) bool {
 	return count < manyLoads || t.bytes()+bytes > t.print.Max()/2
 }
 
-// belongsTo reports whether the load is of a table, or of one of its indexes.
+// belongsTo reports whether the bulk load is for a table or for one of its indexes.
 func (l *load) belongsTo(table *catalog.Table) bool {
 	return l.table == table.ID || l.of.ID == table.ID
 }
 
-// sizeOf counts the loads that belong to a table, and the memory that they take when they are read back.
+// sizeOf returns the number of bulk loads that belong to a table, and the memory needed to read them back.
 func (l *loads) sizeOf(table *catalog.Table) (count int, bytes int64) {
 	for _, one := range l.list {
 		if one.belongsTo(table) {
@@ -156,12 +159,13 @@ func (l *loads) sizeOf(table *catalog.Table) (count int, bytes int64) {
 	return count, bytes
 }
 
-// wrote reports whether objects of a table may have been written.
+// wrote reports whether the transaction may have written objects of a table.
 func (t *Transaction) wrote(table *catalog.Table) bool {
 	return t.print.Wrote(table.ID) || t.loaded(table.ID)
 }
 
-// readBack moves the loads of a table and of its indexes into the footprint, where statements see them. t may be nil.
+// readBackBulkLoads moves the bulk loads of a table and its indexes into the read/write set, which makes them
+// visible to statements. t may be nil.
 func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error {
 	if t == nil || t.loads.none() {
 		return nil
@@ -171,7 +175,7 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 	if bytes += t.bytes(); count == 0 {
 		return nil
 	}
-	why := "The rows that were loaded into table \"" + table.Name + "\" have to be in memory when the transaction uses it again: commit before."
+	why := "The rows that were bulk loaded into table \"" + table.Name + "\" have to be in memory when the transaction uses the table again. Commit first."
 	if bytes > t.print.Max() {
 		return whyMemory(errTooLarge("the transaction", t.print.Max()), why)
 	}
@@ -198,7 +202,8 @@ func (t *Transaction) readBack(ctx context.Context, table *catalog.Table) error 
 	return nil
 }
 
-// lockLoads locks the ranges of the loads, as LOCK TABLE would, and takes the memory to send them.
+// lockBulkLoads locks the key ranges of the bulk loads, as LOCK TABLE would, and reserves the memory for sending
+// them.
 func (t *Transaction) lockLoads(ctx context.Context) error {
 	var parts []object.PartitionID
 	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
@@ -211,15 +216,15 @@ func (t *Transaction) lockLoads(ctx context.Context) error {
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes()+batchBytes)
 }
 
-// addLoads adds the loads to what is committed: all partitions take part. Where they cannot be staged for
-// another reason than that a partition does not answer, failed is set.
+// attachBulkLoads adds the bulk loads to a commit request, which makes every partition a participant. If staging
+// fails for any reason other than an unresponsive partition, the error is stored in failed.
 func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, failed *error) {
 	for _, p := range t.x.deps.Catalog.Catalog().Partitions {
 		if !slices.ContainsFunc(whole.Parts, func(s command.Share) bool { return s.Partition == p.ID }) {
 			whole.Parts = append(whole.Parts, command.Share{Partition: p.ID})
 		}
 	}
-	for table := range t.loads.byTable() { // a partition cannot be given a descriptor once the load's range is locked
+	for table := range t.loads.byTable() { // a descriptor cannot be installed once the range is locked
 		version := command.TableVersion{Table: table, Schema: t.print.Table(table).Version}
 		for i := range whole.Parts {
 			if part := &whole.Parts[i].Part; !slices.Contains(part.Tables, version) {
@@ -240,7 +245,8 @@ func (t *Transaction) addLoads(ctx context.Context, whole *command.Transaction, 
 	}}
 }
 
-// repeatedRow returns the first of ascending rows that has the id of the one before it. last is the id before the first, and becomes the last.
+// repeatedRow returns the first of the sorted rows that has the same id as its predecessor, or nil. last carries
+// the previous id from one call to the next.
 func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 	for i := range rows {
 		if rows[i].ID == *last {
@@ -251,8 +257,8 @@ func repeatedRow(rows []spilled.Row, last *object.ID) *spilled.Row {
 	return nil
 }
 
-// awaitLoads returns when the partitions have put the rows of the committed loads in their places, or when that cannot be told. Until
-// then reads by keys wait, and who has changed a table expects to be able to use it.
+// awaitBulkLoads waits until the partitions have applied the committed bulk loads, or until a probe fails. Reads by
+// key block until then, and a client that has altered a table expects to be able to use it immediately.
 func (t *Transaction) awaitLoads(ctx context.Context) {
 	for _, one := range t.loads.list {
 		if one.rows.Count() == 0 {
@@ -266,7 +272,7 @@ func (t *Transaction) awaitLoads(ctx context.Context) {
 	}
 }
 
-// firstOf reads the key of the first object that a partition has in the range of a load. The chunk's cursor is closed.
+// readFirstKey reads the first key that a partition has in the range of a bulk load. It closes the chunk's cursor.
 func (x *Executor) firstOf(ctx context.Context, p object.PartitionID, one *load, f *facts) (*command.Chunk, error) {
 	program := keyAnd(one.of, nil)
 	chunk, err := x.read(ctx, nil, p, one.of, &command.Read{
@@ -278,8 +284,8 @@ func (x *Executor) firstOf(ctx context.Context, p object.PartitionID, one *load,
 	return chunk, err
 }
 
-// keyTaken is the error about an object of a load that comes twice, or that another transaction has created meanwhile. All that this one has
-// read was found unchanged before.
+// errDuplicateKey returns the error for a bulk-loaded object that occurs twice or that another transaction has
+// created concurrently. The transaction's reads have already been validated at this point.
 func (t *Transaction) keyTaken(id object.ID, row []byte) error {
 	one := t.loads.list[slices.IndexFunc(t.loads.list, func(one *load) bool { return one.of.ID == id.Table() })]
 	table := t.print.Table(one.table)

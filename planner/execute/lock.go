@@ -13,36 +13,41 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxLocks bounds the objects that a transaction locks to write them. What it writes beyond that is only checked at COMMIT, unless it
-// must not fail there (see locksNoMore). Each lock beyond it takes lockBytes from the session's memory.
+// maxLocks limits the number of objects that a transaction locks for writing. Further writes are only validated at
+// COMMIT, unless the transaction must not fail there (see exceedsLockLimit). Each lock beyond maxLocks charges
+// lockBytes to the session's memory.
 const (
 	maxLocks  = 1 << 16
 	lockBytes = 256
 )
 
-// rowLocks is what a transaction has locked, in the memory of the partitions' leaders.
+// rowLocks tracks the locks that a transaction holds. The locks themselves are in the memory of the partition
+// leaders.
 type rowLocks struct {
-	owner   object.TransactionID // zero: nothing yet
+	owner   object.TransactionID // zero until the transaction first needs an id
 	objects map[object.ID]heldLock
-	order   []object.ID // as they were locked first
-	// savepoints tells for each savepoint how many there were.
+	order   []object.ID // locked objects, in order of first acquisition
+	// savepoints holds the length of order at each savepoint.
 	savepoints []int
-	// forNext are so many of the last ones that a statement which is started over has kept; fromLast is that for its next start.
+	// keptForRestart is the number of locks at the end of order that a statement keeps when it is restarted.
+	// keptFromLastAttempt is that number as seen by the next attempt.
 	forNext, fromLast int
-	// kept are those from the last start that the present one has not asked for yet.
+	// kept holds the locks from the previous attempt that the current attempt has not requested yet.
 	kept map[object.ID]bool
-	// ranges are the partitions in which it has locked ranges. They stay locked until it ends.
+	// ranges holds the partitions in which key ranges are locked. Range locks are held until the transaction ends.
 	ranges map[object.PartitionID]bool
-	// grants name the locks of each partition. relies says that the client has asked for some
-	// (FOR UPDATE): then it is told where they are lost.
+	// grants identifies the transaction's locks in each partition. clientRelies is true if the client requested
+	// locks (FOR UPDATE), and must therefore get an error if they are lost.
 	grants map[object.PartitionID]command.LockGrant
 	relies bool
-	// upholds says that a foreign key rests on them. READ COMMITTED looks for the children of a parent once, under its lock, and
-	// whoever writes a child has to keep it from that. COMMIT fails where they were lost.
+	// foreignKeyRelies is true if a foreign key depends on the locks, so that COMMIT must fail if they were lost.
+	// READ COMMITTED searches for a parent's children only once, under the parent's lock, so a writer of a child
+	// row must hold a conflicting lock.
 	upholds bool
-	// lost says that some of objects may not be locked any more.
+	// lost is true if some of the locks in objects may have been lost.
 	lost bool
-	// unlocking is closed when the locks are gone that an ended statement has not waited for; nil: there are none.
+	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
+	// there is none.
 	unlocking chan struct{}
 }
 
@@ -51,17 +56,17 @@ type heldLock struct {
 	in   object.PartitionID
 }
 
-// unlockSince gives up what was locked since the newest of so many savepoints.
+// unlockSince releases the locks that were acquired after the given savepoint.
 func (t *Transaction) unlockSince(savepoints int) {
 	t.locks.savepoints, t.locks.forNext = t.locks.savepoints[:savepoints], 0
 	_ = t.unlockBut(context.Background(), t.locks.savepoints[savepoints-1], func(object.ID) bool { return false })
 }
 
-// keepLocks has what is locked stay so where the newest savepoint is gone back to.
+// keepLocks makes the current locks survive a rollback to the latest savepoint.
 func (t *Transaction) keepLocks() { t.locks.savepoints[len(t.locks.savepoints)-1] = len(t.locks.order) }
 
-// unlockBut gives up what was locked since there were so many locks, but for what keep names. Where ctx ends it fails,
-// and what it has not come to stays locked.
+// unlockExcept releases the locks from position since in the acquisition order, except those for which keep returns
+// true. If ctx ends, it fails and the unprocessed locks stay held.
 func (t *Transaction) unlockBut(ctx context.Context, since int, keep func(object.ID) bool) (err error) {
 	l := &t.locks
 	var byPartition map[object.PartitionID][]object.ID
@@ -82,7 +87,8 @@ func (t *Transaction) unlockBut(ctx context.Context, since int, keep func(object
 	return cmp.Or(t.unlockIn(ctx, byPartition), err)
 }
 
-// unlockKept gives up locks that a statement has kept from its last start. They stay in the order, whose places others remember.
+// unlockKept releases locks that a statement kept from its previous attempt. They stay in the order slice, because
+// other code holds positions in it.
 func (t *Transaction) unlockKept(ctx context.Context, ids map[object.ID]bool) error {
 	l := &t.locks
 	byPartition := make(map[object.PartitionID][]object.ID)
@@ -96,7 +102,8 @@ func (t *Transaction) unlockKept(ctx context.Context, ids map[object.ID]bool) er
 	return t.unlockIn(ctx, byPartition)
 }
 
-// unlockIn has partitions give up locks. For many it waits only until ctx ends: then that goes on behind the statement.
+// unlockIn releases locks in the given partitions. For a large number of locks it waits only until ctx ends, and
+// the release then continues in the background.
 func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.PartitionID][]object.ID) error {
 	if len(byPartition) == 0 {
 		return nil
@@ -130,8 +137,8 @@ func (t *Transaction) unlockIn(ctx context.Context, byPartition map[object.Parti
 	}
 }
 
-// dropGrant forgets a grant for the partitions in which nothing is locked any more: the next may be another one. An object
-// may have been locked in several of them, since it has moved.
+// dropGrant forgets a lock grant in every partition that no longer has any locks, because the next lock there may
+// come with a different grant. An object that has moved may have been locked in several of these partitions.
 func (l *rowLocks) dropGrant(grant command.LockGrant) {
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, g command.LockGrant) bool { return g == grant && !l.hasIn(p) })
 }
@@ -148,7 +155,7 @@ func (l *rowLocks) hasIn(p object.PartitionID) bool {
 	return false
 }
 
-// note takes a lock in.
+// note records an acquired lock.
 func (l *rowLocks) note(id object.ID, mode command.RowLock, in object.PartitionID) {
 	held, known := l.objects[id]
 	if !known {
@@ -158,12 +165,12 @@ func (l *rowLocks) note(id object.ID, mode command.RowLock, in object.PartitionI
 	delete(l.kept, id)
 }
 
-// lockRequest asks for locks on what a call names.
+// lockRequest returns a request to lock the objects that a call addresses.
 func (t *Transaction) lockRequest(mode command.RowLock, wait command.LockWait) *command.LockRequest {
 	return &command.LockRequest{Owner: t.owner(), Mode: mode, Wait: wait}
 }
 
-// awaitUnlocked waits until the locks are gone that were given up: they may be asked for again.
+// awaitUnlocked waits for any background unlock to finish, so that the same locks can be requested again.
 func (l *rowLocks) awaitUnlocked() {
 	if l.unlocking != nil {
 		<-l.unlocking
@@ -171,7 +178,7 @@ func (l *rowLocks) awaitUnlocked() {
 	}
 }
 
-// owner is who has the transaction's locks.
+// owner returns the id under which the transaction holds locks, allocating it on first use.
 func (t *Transaction) owner() object.TransactionID {
 	t.locks.awaitUnlocked()
 	if t.locks.owner.IsZero() {
@@ -182,7 +189,7 @@ func (t *Transaction) owner() object.TransactionID {
 	return t.locks.owner
 }
 
-// locked notes that a partition has locked items.
+// recordLocks records that a partition has locked the items of a batch.
 func (t *Transaction) locked(g group, items []item, mode command.RowLock, grant command.LockGrant) error {
 	for _, i := range g.at {
 		if id := items[i].ID; !t.opts.ReadCommitted && !t.locks.has(id, command.ForShare) {
@@ -193,8 +200,8 @@ func (t *Transaction) locked(g group, items []item, mode command.RowLock, grant 
 	return t.granted(g.part, grant)
 }
 
-// guarded are partitions in which nothing has changed until a moment at which a grant stood: everything that was
-// read there is locked by it.
+// fullyLockedPartitions returns the partitions in which every object that the transaction read is locked under the
+// given grant. Those reads cannot have changed while the grant was valid.
 func (t *Transaction) guarded(standing command.LockGrant) (parts []object.PartitionID) {
 	if standing == (command.LockGrant{}) || t.locks.lost {
 		return nil
@@ -207,8 +214,8 @@ func (t *Transaction) guarded(standing command.LockGrant) (parts []object.Partit
 	return parts
 }
 
-// granted takes what names a partition's locks: another grant than before says that those of
-// before were lost.
+// recordGrant records a partition's lock grant. A grant that differs from the previous one means that the earlier
+// locks were lost.
 func (t *Transaction) granted(p object.PartitionID, grant command.LockGrant) error {
 	before := t.locks.grants[p]
 	t.locks.grants[p] = grant
@@ -229,17 +236,18 @@ func (t *Transaction) LocksLost() error {
 	return t.fail(errLocksLost())
 }
 
-// relyOn notes that rows are locked so. What is locked only to be written COMMIT checks, unless the transaction reads what is committed.
+// relyOn records that the transaction depends on a lock. A lock that is only implied by a write does not count,
+// because COMMIT validates the row anyway, except under READ COMMITTED.
 func (t *Transaction) relyOn(lock *plan.Lock) {
 	t.locks.relies = t.locks.relies || !lock.Implied || t.opts.ReadCommitted
 }
 
-// ReliesOnLocks reports whether the client has asked for locks (FOR UPDATE). They may guard
-// something beside the database: it has to hear where they are lost, if only for a moment.
+// ReliesOnLocks reports whether the client has requested locks (FOR UPDATE). They may protect something outside the
+// database, so the client must get an error if they are lost, even briefly.
 func (t *Transaction) ReliesOnLocks() bool { return t.locks.relies }
 
-// relying adds to what is committed which locks the client or a foreign key relies on, also in partitions that
-// have no other part in it.
+// attachLockGrants adds the lock grants that the client or a foreign key relies on to the parts of a commit. It
+// adds parts for partitions that would otherwise not participate.
 func (t *Transaction) relying(shares []command.Share) []command.Share {
 	if !t.locks.relies && !t.locks.upholds {
 		return shares
@@ -257,7 +265,7 @@ func (t *Transaction) relying(shares []command.Share) []command.Share {
 	return shares
 }
 
-// confirmLocks asks whether the locks that the client relies on are there still.
+// confirmLocks verifies that the locks that the client relies on are still held.
 func (t *Transaction) confirmLocks(ctx context.Context) error {
 	if !t.locks.relies {
 		return nil
@@ -274,23 +282,23 @@ func (t *Transaction) confirmLocks(ctx context.Context) error {
 	return nil
 }
 
-// has reports whether an object is locked so, or more strongly.
+// has reports whether an object is locked in the given mode or a stronger one.
 func (l *rowLocks) has(id object.ID, mode command.RowLock) bool {
 	held := l.objects[id].mode
 	return held != 0 && held.And(mode) == held
 }
 
-// locksNoMore reports whether so many more objects are written without locks.
+// exceedsLockLimit reports whether count more objects would exceed maxLocks, and must be written without locks.
+// READ COMMITTED and replayed transactions have no limit.
 func (t *Transaction) locksNoMore(count int) bool {
 	return len(t.locks.objects)+count > maxLocks && !t.opts.ReadCommitted && !t.opts.Replay
 }
 
-// bytes is about what the locks beyond maxLocks take, here and in the leaders.
+// bytes returns the approximate memory of the locks beyond maxLocks, on this node and on the leaders.
 func (l *rowLocks) bytes() int64 { return lockBytes * int64(max(0, len(l.objects)-maxLocks)) }
 
-// lockGroups locks items where they are believed to live, before they are read from a snapshot:
-// partition by partition, ascending. skipped are those that others have locked, where wait is
-// LockSkips.
+// lockBatches locks items at their presumed locations, in ascending partition order. It is called before they are
+// read from a snapshot. If wait is LockSkips, skipped lists the objects that other transactions have locked.
 func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
 	groups = slices.Clone(groups)
 	slices.SortStableFunc(groups, func(a, b group) int { return int(a.part) - int(b.part) })
@@ -311,7 +319,7 @@ func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLo
 				got.at = append(got.at, i)
 			}
 		}
-		if len(got.at) == 0 { // the grant is of locks in other partitions, and may end with these
+		if len(got.at) == 0 { // the grant covers only locks in other partitions, and may end with them
 			continue
 		}
 		if err := j.tx.locked(got, j.items, mode, answer.Grant); err != nil {
@@ -322,7 +330,7 @@ func (j *job) lockGroups(ctx context.Context, groups []group, mode command.RowLo
 }
 
 func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request *command.LockRequest) (*command.LockAnswer, error) {
-	if ctx.Err() != nil { // a lock that is free waits for nothing, and there may be a hundred calls
+	if ctx.Err() != nil { // a free lock never blocks, so check for cancellation here
 		return nil, interrupted(ctx, ctx.Err())
 	}
 	ctx, stop := lockTime(ctx, t.lockTime)
@@ -337,10 +345,11 @@ func (t *Transaction) lockIn(ctx context.Context, p object.PartitionID, request 
 	return answer, nil
 }
 
-// lockInOrder is lockIDs that waits as if it locked one object after another: it holds none of the later ones meanwhile. That is how
-// applications avoid deadlocks. What is free is locked many at a time.
+// lockInOrder is like lockIDs, but behaves as if it locked the objects one by one: while it waits for an object, it
+// holds none of the later ones. Applications rely on this to avoid deadlocks. Uncontended objects are still locked
+// in batches.
 func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock) error {
-	const afterWaiting = 64 // are tried next, so that not all are given up again and again
+	const afterWaiting = 64 // batch size after a wait; small, to avoid releasing many locks repeatedly
 	all, kept := ids, maps.Clone(t.locks.kept)
 	for most := len(ids); len(ids) > 0; {
 		since, tried := len(t.locks.order), ids[:min(most, len(ids))]
@@ -360,7 +369,7 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 		if err := t.unlockOthers(ctx, since, tried[:first]); err != nil {
 			return err
 		}
-		if kept != nil { // the rows may be others than at the last start
+		if kept != nil { // this attempt may need different rows than the previous one
 			for _, id := range all[:len(all)-len(ids)+first] {
 				delete(kept, id)
 			}
@@ -377,7 +386,7 @@ func (t *Transaction) lockInOrder(ctx context.Context, f *facts, table *catalog.
 	return nil
 }
 
-// unlockOthers is unlockBut that keeps a list of objects.
+// unlockOthers is like unlockExcept, with a list of the objects to keep.
 func (t *Transaction) unlockOthers(ctx context.Context, since int, ids []object.ID) error {
 	keep, err := idSet(ctx, ids)
 	if err != nil {
@@ -397,10 +406,11 @@ func idSet(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 	return set, nil
 }
 
-// foundIn tells in which partitions a search has found objects: the node's cache may not know.
+// objectPartitions maps objects to the partitions in which a search found them. The directory cache may not know
+// these locations.
 type foundIn map[object.ID]object.PartitionID
 
-// lockIDs locks objects where they were found, and others where they live as far as the node knows.
+// lockIDs locks objects in the partitions given by found, or otherwise at their presumed locations.
 func (t *Transaction) lockIDs(ctx context.Context, f *facts, table *catalog.Table, ids []object.ID, found foundIn, mode command.RowLock, wait command.LockWait) (skipped []object.ID, err error) {
 	if len(ids) == 0 {
 		return nil, nil
@@ -430,6 +440,6 @@ func errNoWait(table string) *pgerror.Error {
 
 func errLocksLost() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "the locks of this transaction were lost").
-		WithDetail("The node that kept them, or this one, was out of reach for too long. The transaction did not take effect.").
+		WithDetail("The node that held the locks, or this node, was unreachable for too long. The transaction did not take effect.").
 		WithHint(retryHint)
 }

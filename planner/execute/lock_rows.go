@@ -14,19 +14,22 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A join is computed without locks, and plan.LockRows locks the objects of the rows that come out. Where one has changed
-// meanwhile the statement is started over: as a rule it keeps its locks, so these objects stay as they are, and the transaction
-// forgets what the statement has read, of which the client has seen nothing.
+// A join with a locking clause is computed without locks, and plan.LockRows then locks the objects behind the
+// result rows. If one of them has changed in between, the statement is restarted. It usually keeps its locks, so
+// that these objects cannot change again. Its reads are removed from the read set, because the client has not seen
+// them.
 
-// maxOptimistic is how often a statement is started before its scans lock all that they read, so that others cannot starve it.
+// maxOptimisticAttempts is the number of attempts after which a statement's scans lock every row that they read, so
+// that concurrent writers cannot starve it.
 const maxOptimistic = 4
 
-// locksLater reports whether LockRows does the locking, and not the scans below it.
+// locksLater reports whether LockRows takes the locks, instead of the scans below it.
 func (e *Execution) locksLater(skips bool) bool {
 	return e.tx != nil && !e.tx.opts.ReadOnly && (skips || e.settings.Restarts < maxOptimistic)
 }
 
-// beginLocking is begin of a statement of a transaction that has a LockRows. All its locks are taken when it returns.
+// beginLocking is the variant of begin for a statement with a LockRows stage inside a transaction. All of the
+// statement's locks are held when it returns.
 func (e *Execution) beginLocking(ctx context.Context) error {
 	t, mark := e.tx, e.tx.print.Mark()
 	since, again := len(t.locks.order)-t.locks.fromLast, false
@@ -50,7 +53,7 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	if !again || t.failed != nil && !t.conflicted {
 		return err
 	}
-	if e.wantsOthers || e.settings.Restarts+1 >= maxOptimistic { // with these locks it could wait in a circle
+	if e.wantsOthers || e.settings.Restarts+1 >= maxOptimistic { // keeping these locks could cause a deadlock
 		if err := t.unlockOthers(ctx, since, nil); err != nil {
 			return err
 		}
@@ -58,13 +61,13 @@ func (e *Execution) beginLocking(ctx context.Context) error {
 	t.locks.forNext = len(t.locks.order) - since
 	t.failed, t.conflicted = nil, false
 	t.print.Forget(mark)
-	if conflict := t.finishRead(ctx, e.facts, nil); conflict != nil { // of what earlier statements have read
+	if conflict := t.finishRead(ctx, e.facts, nil); conflict != nil { // a conflict in the reads of earlier statements
 		return conflict
 	}
 	return restarts(err)
 }
 
-// openLockRows locks all rows of a LockRows, and keeps them.
+// openLockRows locks and materializes all rows of a LockRows stage.
 func (e *Execution) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if !e.locksLater(s.Skips()) {
 		return e.run.Open(s.Input)
@@ -86,12 +89,13 @@ func (e *Execution) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	return &lockedRows{Rows: kept, tx: e.tx, tables: s.Tables[:s.Locked()], turn: e.tx.print.Turn()}, nil
 }
 
-// lockedRows are rows whose objects are locked. What the transaction writes while a cursor stands before it the cursor does not show.
+// lockedRows returns rows whose objects are locked. It skips rows that the transaction has modified before the
+// cursor reaches them.
 type lockedRows struct {
 	operator.Rows
 	tx     *Transaction
 	tables []plan.LockedTable
-	turn   uint64 // of what the transaction had written when they were read
+	turn   uint64 // the transaction's write counter when the rows were read
 }
 
 // Next implements operator.Rows.
@@ -108,7 +112,7 @@ func (r *lockedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 }
 
-// idsOf are the ids of the objects that a row of a join is made of.
+// idsOf returns the ids of the objects that make up a joined row.
 func idsOf(tables []plan.LockedTable, row []datum.Datum) (ids []object.ID, err error) {
 	ids = make([]object.ID, len(tables))
 	for i := 0; i < len(tables) && err == nil; i++ {
@@ -117,22 +121,23 @@ func idsOf(tables []plan.LockedTable, row []datum.Datum) (ids []object.ID, err e
 	return ids, err
 }
 
-// maxLockBatch bounds the rows of a join that are locked together.
+// maxLockBatch limits the number of joined rows that are locked together.
 const maxLockBatch = 8192
 
-// rowLocker gives the rows of its input whose objects it has locked. It locks no more than are needed.
+// rowLocker locks the objects behind its input rows and returns the rows that it could lock. It locks no more rows
+// than are needed.
 type rowLocker struct {
 	e       *Execution
 	plan    *plan.LockRows
 	input   operator.Rows
 	ended   bool
-	needed  int64 // beside those that were locked; negative: all
+	needed  int64 // number of rows still needed; negative means all
 	batch   []joinedRow
-	memory  operator.Memory // of batch
-	changed *catalog.Table  // of an object that is not what it was; the others are locked, too, before the statement is started over
+	memory  operator.Memory // memory of batch
+	changed *catalog.Table  // table of a changed row; the statement restarts after locking the rest
 }
 
-// joinedRow is a row of a join, with the id of its object of each table.
+// joinedRow is a row of a join, with one object id per table.
 type joinedRow struct {
 	values []datum.Datum
 	ids    []object.ID
@@ -166,7 +171,7 @@ func (r *rowLocker) Close() {
 	r.memory.Release()
 }
 
-// read reads the next batch.
+// read reads the next batch of input rows.
 func (r *rowLocker) read(ctx context.Context) error {
 	r.memory.Release()
 	for len(r.batch) < maxLockBatch && int64(len(r.batch)) != r.needed {
@@ -186,7 +191,7 @@ func (r *rowLocker) read(ctx context.Context) error {
 	return nil
 }
 
-// take locks the objects of the batch, table by table, and leaves the rows of which it gets all.
+// lockBatch locks the objects of the batch, table by table, and keeps only the rows whose objects were all locked.
 func (r *rowLocker) take(ctx context.Context) error {
 	tx := r.e.tx
 	locked, read, all := len(tx.locks.order), tx.print.Mark(), len(r.batch)
@@ -219,8 +224,8 @@ func (r *rowLocker) take(ctx context.Context) error {
 	return tx.unlockBut(ctx, locked, keep)
 }
 
-// takeOf locks the objects of one table, and reads them again. It leaves out the rows of those that SKIP LOCKED does not get, and
-// where the next ones will do, of those that others have taken meanwhile.
+// lockTableRows locks the batch's objects of one table and reads them again. It drops rows that SKIP LOCKED skips.
+// Under READ COMMITTED with a LIMIT, it also drops rows that no longer match, because later rows can replace them.
 func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 	e, t, rows := r.e, &r.plan.Tables[table], r.batch
 	s := t.Scan
@@ -261,14 +266,14 @@ func (r *rowLocker) takeOf(ctx context.Context, table int) error {
 	return nil
 }
 
-// draftRead is what a stream has read that the transaction was not told of.
+// provisionalRead is a range read that has not been added to the transaction's read set.
 type draftRead struct {
 	table  *catalog.Table
 	stream *stream
 }
 
-// toldOfDrafts returns the error of a LockRows. It may tell the client something of rows that were read as drafts: they count
-// as read then.
+// recordProvisionalReads handles an error from a LockRows stage. The error may reveal data from provisional reads,
+// so they are added to the read set and validated before the error is returned.
 func (e *Execution) toldOfDrafts(ctx context.Context, err error) error {
 	drafts := e.drafts
 	if p := pgerror.As(err); len(drafts) == 0 || p == nil || serialization(err) || ctx.Err() != nil {

@@ -15,40 +15,35 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// lockingRows is SELECT ... FOR UPDATE or FOR SHARE: the rows of a scan whose objects
-// are locked, as they are under the lock. All is done when the first row is wanted.
+// lockingScan implements SELECT ... FOR UPDATE and FOR SHARE on one table. It locks the rows of a scan and returns
+// their state under the lock. All the work happens on the first call of Next.
 //
-// Objects that are named by their keys are locked where they live, in their order and
-// no more than a LIMIT wants; each is returned as the lock found it. Key ranges are
-// searched first. They are searched again after objects were locked,
-// until all that is found is locked: then the ranges count as read, and nothing can come
-// between. With SKIP LOCKED they do not count as read: what a transaction has left
-// out it does not know, and it is not to fail for what others make of it.
+// Objects addressed by key are locked in order, and only as many as a LIMIT needs. Key ranges are searched first
+// and the matching objects are locked. The search is repeated until it finds only locked objects, and then the
+// ranges are added to the read set. With SKIP LOCKED the ranges are not added, because the transaction has not seen
+// the skipped rows and must not fail if they change.
 //
-// A statement of READ COMMITTED that has a snapshot searches that, once, also for objects that are named: what
-// has come since would not fit what else it reads.
+// A READ COMMITTED statement that has a snapshot searches the snapshot once, even for objects addressed by key.
+// Newer rows would be inconsistent with its other reads.
 //
-// What was locked to be looked at, and is not returned, is given up at once.
-//
-// What the transaction writes while a cursor stands before it the cursor does not show.
-//
-// Outside of a transaction the locks are given up at once.
+// Locks on rows that are not returned are released immediately. Outside a transaction, all locks are. Rows that the
+// transaction modifies before the cursor reaches them are skipped.
 type lockingRows struct {
 	e       *Execution
 	tx      *Transaction
 	s       *plan.Scan
 	objects plan.Objects
-	read    command.Read  // with the columns of the key behind those of each row, and the revision where it is judged
-	find    []byte        // the program of search, which take follows
-	from    *KeptSnapshot // what is searched; nil: the newest state
+	read    command.Read  // also projects the primary key, and the revision if requiresUnchanged
+	find    []byte        // pushed-down expression for search, without volatile conditions
+	from    *KeptSnapshot // the snapshot to search; nil for the latest state
 	width   int
-	first   int64 // the number of rows that are needed; -1: all
+	first   int64 // number of rows needed; -1 means all
 	memory  operator.Memory
 
 	kept  *operator.Kept
-	ids   []object.ID // of the kept rows
-	turn  uint64      // of what the transaction has written, when they were read
-	takes uint64      // calls of take
+	ids   []object.ID // object ids of the rows in kept
+	turn  uint64      // the transaction's write counter when the rows were read
+	takes uint64      // number of lockCandidates calls so far
 }
 
 func (e *Execution) openLocking(s *plan.Scan, objects plan.Objects, read command.Read, first int64) (operator.Rows, error) {
@@ -73,10 +68,11 @@ func (e *Execution) openLocking(s *plan.Scan, objects plan.Objects, read command
 	return r, nil
 }
 
-// judged reports whether rows have to be as the snapshot has them.
+// requiresUnchanged reports whether the locked rows must be unchanged since the snapshot.
 func (r *lockingRows) judged() bool { return r.from != nil && r.s.Lock.Judged }
 
-// withoutVolatile is what can be asked of a filter twice: random() < 0.5 would leave a quarter of the rows.
+// withoutVolatile removes the volatile conjuncts from a filter, so that it can be applied twice. Applying random()
+// < 0.5 twice would keep only a quarter of the rows.
 func withoutVolatile(filter expr.Expr) (expr.Expr, error) {
 	all := []expr.Expr{filter}
 	if and, ok := filter.(*expr.And); ok {
@@ -89,7 +85,7 @@ func withoutVolatile(filter expr.Expr) (expr.Expr, error) {
 	return expr.NewAnd(all...)
 }
 
-// withKey adds the columns of the key to a projection.
+// withKey returns a copy of a projection with the primary key columns appended.
 func withKey(project []expr.Expr, t *catalog.Table) []expr.Expr {
 	project = append([]expr.Expr(nil), project...)
 	for _, c := range t.PrimaryKey {
@@ -124,7 +120,8 @@ func (r *lockingRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 }
 
-// giveBack gives up what was locked since there were so many locks, and is not returned.
+// unlockUnreturned releases the locks on rows that are not returned. since is the number of locks held before the
+// scan.
 func (r *lockingRows) giveBack(ctx context.Context, since int) error {
 	if r.e.tx == nil || slices.Equal(r.tx.locks.order[since:], r.ids) {
 		return nil
@@ -161,14 +158,14 @@ func (r *lockingRows) fill(ctx context.Context) (err error) {
 	return r.named(ctx)
 }
 
-// candidate is an object that may be returned, with its row as it was found; nil where
-// it was not looked at.
+// lockCandidate is an object that may be locked and returned. row is the version that the search found, or nil if
+// the object has not been read.
 type lockCandidate struct {
 	id  object.ID
 	row []datum.Datum
 }
 
-// needed says how many rows are wanted beside those that there are; -1: all.
+// needed returns the number of rows that are still needed, or -1 for all.
 func (r *lockingRows) needed() int64 {
 	if r.first < 0 {
 		return -1
@@ -176,7 +173,7 @@ func (r *lockingRows) needed() int64 {
 	return max(0, r.first-int64(len(r.kept.Rows)))
 }
 
-// named locks objects by their ids.
+// lockByIDs locks the objects that the statement addresses by key.
 func (r *lockingRows) named(ctx context.Context) error {
 	ids := r.objects.IDs
 	for len(ids) > 0 && r.needed() != 0 {
@@ -196,8 +193,7 @@ func (r *lockingRows) named(ctx context.Context) error {
 	return nil
 }
 
-// take locks candidates, and keeps the rows of those that it gets, as they are under the
-// lock.
+// lockCandidates locks candidates and adds those that it gets to the result, in their state under the lock.
 func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	ids := make([]object.ID, len(list))
 	for i := range list {
@@ -210,13 +206,13 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	if err != nil {
 		return err
 	}
-	if r.s.Lock.Skips() { // who has taken a row first may go on changing it
+	if r.s.Lock.Skips() { // a transaction that got a row first may keep changing it
 		r.tx.print.ForgetObjects(read, func(id object.ID) bool { return found[id] != nil })
 	}
 	for _, c := range list {
 		row := found[c.id]
 		if r.judged() && !r.unchanged(c, row) {
-			r.e.outdated, row = true, c.row // the others are locked, too, before the statement is started over
+			r.e.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
 		}
 		if err := r.keep(ctx, c.id, row); err != nil {
 			return err
@@ -225,8 +221,8 @@ func (r *lockingRows) take(ctx context.Context, list []lockCandidate) error {
 	return nil
 }
 
-// readLocked locks objects as a scan says, in their order, and returns the rows of those that it gets, as they are under the lock. These have
-// width columns, and the primary key from the column key on.
+// readLocked locks objects in order, using the scan's lock mode, and returns the locked rows in their state under
+// the lock. Each row has width columns, and its primary key starts at column key.
 func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Scan, ids []object.ID, read command.Read, width, key int) (map[object.ID][]datum.Datum, error) {
 	lock := s.Lock
 	if lock.Skips() {
@@ -272,15 +268,15 @@ func (e *Execution) readLocked(ctx context.Context, tx *Transaction, s *plan.Sca
 	}
 }
 
-// unchanged reports whether the row of a judged candidate is under its lock what it was in the snapshot.
+// unchanged reports whether a candidate's row has the same revision under the lock as in the snapshot.
 func (r *lockingRows) unchanged(c lockCandidate, locked []datum.Datum) bool {
 	if o := r.tx.print.Object(c.id); o != nil && o.Kind != command.EffectNone {
-		return true // the transaction's own
+		return true // the transaction wrote the row itself
 	}
 	return locked != nil && locked[r.width-1].Int() == c.row[r.width-1].Int()
 }
 
-// lockError has the error of NOWAIT name the table.
+// lockError adds the table name to a NOWAIT error.
 func lockError(s *plan.Scan, err error) error {
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.LockNotAvailable && s.Lock != nil && s.Lock.Wait == command.LockFails {
 		return errNoWait(s.Table.Name)
@@ -288,7 +284,7 @@ func lockError(s *plan.Scan, err error) error {
 	return err
 }
 
-// keep adds a row to the result; nil adds none.
+// keep adds a row to the result. A nil row is ignored.
 func (r *lockingRows) keep(ctx context.Context, id object.ID, row []datum.Datum) error {
 	if row == nil {
 		return nil
@@ -300,8 +296,8 @@ func (r *lockingRows) keep(ctx context.Context, id object.ID, row []datum.Datum)
 	return nil
 }
 
-// search goes through key ranges once, and locks what it finds until there are as many
-// rows as are wanted.
+// search scans the key ranges and locks the matching rows until it has enough. It does not look for rows that
+// appear concurrently.
 func (r *lockingRows) search(ctx context.Context) error {
 	tried := make(map[object.ID]bool)
 	for limit := r.firstLimit(); ; limit *= 8 {
@@ -315,7 +311,7 @@ func (r *lockingRows) search(ctx context.Context) error {
 	}
 }
 
-// firstLimit is how many rows each partition is asked for.
+// firstLimit returns the row limit per partition for the first search.
 func (r *lockingRows) firstLimit() int64 {
 	if r.first < 0 {
 		return -1
@@ -323,8 +319,8 @@ func (r *lockingRows) firstLimit() int64 {
 	return r.first + 64
 }
 
-// searchOnce is search with a limit for each partition. found is the number of rows that
-// were looked at; seen says that all were.
+// searchOnce runs one search with a row limit per partition. found is the number of rows examined, and seen is true
+// if it examined all the rows that the search returned.
 func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[object.ID]bool) (found int64, seen bool, err error) {
 	input, scan, err := r.open(r.find, limit)
 	if err != nil {
@@ -336,7 +332,7 @@ func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[obj
 	for {
 		var row []datum.Datum
 		ok := false
-		if limit < 0 || found < limit { // a partition may have more that are before those of others
+		if limit < 0 || found < limit { // beyond the limit, one partition's unread rows may sort before another's
 			if row, ok, err = input.Next(ctx); err != nil {
 				return found, false, r.told(ctx, scan, err)
 			}
@@ -365,8 +361,8 @@ func (r *lockingRows) searchOnce(ctx context.Context, limit int64, tried map[obj
 	}
 }
 
-// open searches the key ranges; limit bounds the rows of each partition. The scan tells
-// the transaction what it has read only when it is adopted. The caller closes both.
+// open starts a search of the key ranges, with a row limit per partition. The scan is provisional: its reads enter
+// the read set only through addToReadSet. The caller must close both results.
 func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRows, error) {
 	read := r.read
 	read.Program, read.Spans, read.Limit = program, r.objects.Spans, limit
@@ -386,13 +382,14 @@ func (r *lockingRows) open(program []byte, limit int64) (operator.Rows, *scanRow
 	return r.e.run.Sort(leftOpen{scan}, r.s.Order, limit), scan, nil
 }
 
-// leftOpen is the input of a sort, which closes that when it has read it. A scan that is closed cannot be adopted.
+// noCloseRows ignores Close. It wraps the input of a sort, which would close the scan before its reads are added to
+// the read set.
 type leftOpen struct{ operator.Rows }
 
 func (leftOpen) Close() {}
 
-// told returns an error of a search. Where the statement fails the client learns something
-// of the rows that were searched: they count as read then.
+// searchError handles an error from a search. The error may reveal data from the searched rows, so they are first
+// added to the read set and validated.
 func (r *lockingRows) told(ctx context.Context, scan *scanRows, err error) error {
 	if r.e.tx == nil || pgerror.As(err) == nil || serialization(err) {
 		return err
@@ -403,7 +400,7 @@ func (r *lockingRows) told(ctx context.Context, scan *scanRows, err error) error
 	return err
 }
 
-// lockWork is about what it costs to find a row, to lock it and to keep it (expr.Env.Spend).
+// lockWork is the approximate cost of finding, locking and keeping one row, in the units of expr.Env.Spend.
 const lockWork = 2048
 
 func (r *lockingRows) candidate(row []datum.Datum) (lockCandidate, error) {
@@ -415,23 +412,23 @@ func (r *lockingRows) candidate(row []datum.Datum) (lockCandidate, error) {
 	return lockCandidate{id: id, row: row}, err
 }
 
-// confirm searches key ranges and locks what it finds, until all that it finds is
-// locked already; READ COMMITTED, and a statement outside of a transaction, no more than maxSearches times.
+// searchUntilLocked searches the key ranges and locks the matching rows, until a search finds only rows that are
+// already locked. Under READ COMMITTED, and outside a transaction, it repeats at most maxSearches times.
 func (r *lockingRows) confirm(ctx context.Context) error {
 	wait := waiter{patience: r.e.x.cfg.Patience, rand: r.e.x.cfg.Rand}
 	for round := 0; ; round++ {
 		if round > r.e.x.cfg.MaxRounds {
-			return errImpatient("others change what the transaction is to lock")
+			return errImpatient("the rows to lock keep changing concurrently")
 		}
 		found := foundIn{}
 		missing, err := r.confirmOnce(ctx, found)
 		if err != nil || missing == nil {
 			return err
 		}
-		if r.e.tx == nil && round >= maxSearches { // the rows are of one instant, and their locks would be given up at once
+		if r.e.tx == nil && round >= maxSearches { // the rows are consistent, and their locks would be released immediately
 			return nil
 		}
-		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.cascades { // a foreign key must reach all rows
+		if r.tx.opts.ReadCommitted && round >= maxSearches && !r.e.cascades { // a referential action must reach all rows
 			r.forget()
 			return r.search(ctx)
 		}
@@ -444,19 +441,20 @@ func (r *lockingRows) confirm(ctx context.Context) error {
 			return lockError(r.s, err)
 		}
 		wait.wanted = round > 3
-		if err := wait.pause(ctx, "others change what the transaction is to lock"); err != nil {
+		if err := wait.pause(ctx, "the rows to lock keep changing concurrently"); err != nil {
 			return err
 		}
 	}
 }
 
-// forget drops the rows that were kept.
+// forget discards the result rows collected so far.
 func (r *lockingRows) forget() {
 	r.kept.Rows, r.ids = nil, nil
 	r.memory.Release()
 }
 
-// confirmOnce searches once. Without missing ids, its rows are the result. It notes in found where the missing ones are.
+// searchForUnlocked runs one search, returns the matching objects that are not locked yet, and records their
+// partitions in found. If there are none, the rows of this search are the result.
 func (r *lockingRows) confirmOnce(ctx context.Context, found foundIn) (missing []object.ID, err error) {
 	input, scan, err := r.open(r.read.Program, r.first)
 	if err != nil {

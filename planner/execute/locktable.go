@@ -15,10 +15,11 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// noWait is how long NOWAIT waits for a whole table: as long as it takes to ask.
+// noWaitTimeout is how long LOCK TABLE ... NOWAIT waits: just long enough for the request itself.
 const noWait = 100 * time.Millisecond
 
-// lockTable locks all objects of tables, also those that are not there yet, until the transaction ends.
+// lockTable executes LOCK TABLE. It locks the tables' whole key ranges, including rows that do not exist yet, until
+// the transaction ends.
 func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 	if e.tx == nil {
 		return pgerror.New(pgerror.NoActiveSQLTransaction, "LOCK TABLE can only be used in transaction blocks")
@@ -33,7 +34,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 	parts = slices.Sorted(slices.Values(parts))
 	e.tx.locks.relies = true
 	for _, table := range l.Tables {
-		if ctx.Err() != nil { // who need not wait does not look at it
+		if ctx.Err() != nil { // an uncontended lock request does not check ctx
 			return context.Cause(ctx)
 		}
 		ctx, stop := ctx, func() {}
@@ -50,7 +51,7 @@ func (e *Execution) lockTable(ctx context.Context, l *plan.LockTable) error {
 	return nil
 }
 
-// lockRanges locks ranges of objects in all partitions.
+// lockRanges locks key ranges in each of the given partitions.
 func (t *Transaction) lockRanges(ctx context.Context, parts []object.PartitionID, spans []command.Span, mode command.RowLock) error {
 	for _, p := range parts {
 		if err := t.lockRangesIn(ctx, p, spans, mode); err != nil {
@@ -74,9 +75,9 @@ func (t *Transaction) lockRangesIn(ctx context.Context, p object.PartitionID, sp
 	return t.granted(p, answer.Grant)
 }
 
-// exclusive has a schema change wait for transactions that have used the tables that it changes: these
-// go on, and are committed. Nobody else begins to use them, or locks any of their rows, until release is called; rows
-// stay locked until the transaction ends that the change is a part of.
+// lockTablesExclusive prepares a schema change. It waits for the transactions that are using the tables, which can
+// continue and commit. No other transaction can start using the tables or lock their rows until release is called.
+// If the change is part of a transaction, the rows stay locked until that transaction ends.
 func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (release func(), err error) {
 	var ids []object.TableID
 	for _, t := range tables {
@@ -108,7 +109,7 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 		e.x.uses.Note(e.tx.owner(), slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == nil }))
 		return release, nil
 	}
-	for tries := 1; ; tries++ { // in a circle it gives way: it has nothing to lose
+	for tries := 1; ; tries++ { // on a deadlock, release and retry; no work is lost
 		release, err = e.exclusiveAlone(ctx, ids, parts, spans)
 		if failed := pgerror.As(err); failed == nil || failed.Code != pgerror.DeadlockDetected || tries >= e.x.cfg.MaxRounds {
 			return release, err
@@ -116,7 +117,7 @@ func (e *Execution) exclusive(ctx context.Context, tables []*catalog.Table) (rel
 	}
 }
 
-// exclusiveAlone is one try of exclusive for a change that is no part of a transaction.
+// lockTablesWithoutTxn is one attempt of lockTablesExclusive for a schema change outside a transaction.
 func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, parts []object.PartitionID, spans []command.Span) (release func(), err error) {
 	claims := e.x.Begin(TransactionOptions{})
 	var tx *Transaction
@@ -145,11 +146,12 @@ func (e *Execution) exclusiveAlone(ctx context.Context, ids []object.TableID, pa
 	}, nil
 }
 
-// holdsOthersUp is how long a schema change that has a table in one group of partitions waits for it in another.
+// partialLockTimeout is how long a schema change that has locked a table in one Raft group waits for it in another.
 const holdsOthersUp = time.Second
 
-// lockAtOnce is lockRanges of a transaction that has nothing else. It waits for the first partition only: in others it
-// may be waited for by whom it waits for. Where one of these takes long, n is its place: it is to be the first then.
+// lockRangesOrYield is like lockRanges, for a transaction that holds no other locks. It waits indefinitely only for
+// the first partition, because waiting for later ones while holding locks could deadlock. If a later partition
+// times out, n is its index, and the caller should retry with that partition first.
 func (t *Transaction) lockAtOnce(ctx context.Context, parts []object.PartitionID, spans []command.Span) (n int, err error) {
 	if err := t.lockRangesIn(ctx, parts[0], spans, command.ForUpdate); err != nil {
 		return 0, err
@@ -164,15 +166,16 @@ func (t *Transaction) lockAtOnce(ctx context.Context, parts []object.PartitionID
 	return 0, nil
 }
 
-// ClaimTables hears of a transaction of any node that is about to change tables; without tables, that it is
-// not any more. It returns which others of this node use them.
+// ClaimTables records that a transaction on any node is about to alter tables. A claim without tables withdraws the
+// earlier claim. It returns the other transactions on this node that are using the tables.
 func (x *Executor) ClaimTables(c tablelocks.Claim) []object.TransactionID { return x.uses.Claim(c) }
 
-// TableLocks lists the tables that are claimed, and who uses them.
+// TableLocks lists the claimed tables and the transactions that use them.
 func (x *Executor) TableLocks(node object.NodeID) []status.Lock { return x.uses.List(node) }
 
-// use notes that the transaction uses tables, and waits where others are about to change them. The error is ErrReplan where one
-// has been changed since the plan was made: a node hears of that before the table is given back.
+// useTables records that the transaction uses tables, and waits if another transaction is about to alter them. It
+// returns ErrReplan if a table has changed since planning. A node always learns of such a change before the claim
+// is released.
 func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
 	if err := t.x.uses.Use(ctx, t.owner(), tables, t.Await); err != nil {
 		return err
@@ -186,7 +189,8 @@ func (t *Transaction) use(ctx context.Context, tables ...*catalog.Table) error {
 	return nil
 }
 
-// reach is use of the table at the other end of a foreign key. No plan names it, so another transaction may have it for itself. t may be nil.
+// useRelatedTable calls useTables for the table at the other end of a foreign key. The plan does not list that
+// table, so this also waits while another transaction holds it exclusively. t may be nil.
 func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
 	if t == nil || t.single {
 		return nil
@@ -211,7 +215,8 @@ func (t *Transaction) reach(ctx context.Context, table *catalog.Table) error {
 	}
 }
 
-// unused waits until no other transaction uses tables, has lock lock their rows in parts, and keeps others from them until release is called.
+// claimTables waits until no other transaction uses the tables, and calls lock to lock their rows in parts. Other
+// transactions cannot use the tables until release is called.
 func (t *Transaction) unused(ctx context.Context, tables []object.TableID, parts []object.PartitionID, lock func(context.Context) error) (release func(), err error) {
 	tell := t.x.deps.ClaimTables
 	if tell == nil {
@@ -219,14 +224,14 @@ func (t *Transaction) unused(ctx context.Context, tables []object.TableID, parts
 	}
 	return tablelocks.Exclusive(ctx, t.owner(), tables, tell, t.Await, func(turn context.Context) error {
 		err := lock(turn)
-		if err != nil && turn.Err() != nil { // a turn may be too short to find out that there is no leader
+		if err != nil && turn.Err() != nil { // one attempt may be too short to detect a missing leader
 			return cmp.Or(t.leadersAnswer(ctx, parts), err)
 		}
 		return err
 	})
 }
 
-// leadersAnswer fails where a partition has no leader that could grant locks. It waits for no lock.
+// checkLeaders fails if a partition has no leader that can grant locks. It does not wait for any lock.
 func (t *Transaction) leadersAnswer(ctx context.Context, parts []object.PartitionID) error {
 	for _, p := range parts {
 		if _, err := t.lockIn(ctx, p, t.lockRequest(command.ForUpdate, command.LockSkips)); err != nil {

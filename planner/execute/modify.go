@@ -32,7 +32,7 @@ func (e *Execution) modify(ctx context.Context, m *plan.Modify) error {
 
 func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects plan.Objects) error {
 	w := &writing{ranges: keyRanges{spans: objects.Spans}}
-	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && !e.cascades // a foreign key must reach all rows
+	w.evaluation.yields = e.tx != nil && e.tx.opts.ReadCommitted && !e.cascades // a referential action must reach all rows
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, objects.IDs); err != nil {
 		return err
 	}
@@ -72,8 +72,9 @@ func (e *Execution) modifyObjects(ctx context.Context, m *plan.Modify, objects p
 	return nil
 }
 
-// matchInSnapshot names those of some objects that a statement of READ COMMITTED finds in the snapshot that its
-// subqueries read; without one, in the newest state. Its filter judges them again under their locks.
+// matchInSnapshot returns the ids of the objects in o that match a READ COMMITTED statement's filter. It reads the
+// snapshot that the statement's subqueries use, or the latest state if there is none. The filter is evaluated again
+// once the objects are locked.
 func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.Objects) (found plan.Objects, err error) {
 	if o = e.inSnapshot(m.Table, o); len(o.Spans) == 0 {
 		return found, nil
@@ -112,8 +113,8 @@ func (e *Execution) matchInSnapshot(ctx context.Context, m *plan.Modify, o plan.
 	}
 }
 
-// returnsKeys reports whether partitions have to tell which objects they have deleted or
-// updated, for the ids to be released, or placed anew.
+// returnsKeys reports whether partitions must return the keys of the objects that they delete or update, so that
+// the ids can be released or relocated.
 func returnsKeys(m *plan.Modify, objects *plan.Objects, replaces bool) bool {
 	if m.Table.Placement.Static {
 		return false
@@ -130,7 +131,7 @@ func (e *Execution) traceModify(m *plan.Modify, objects *plan.Objects) {
 	e.touch(m.Table, objects, like)
 }
 
-// returnKeys makes the program of a write that also returns the keys of its objects.
+// returnKeys encodes a write's pushed-down expression with the primary key appended to its projection.
 func returnKeys(p command.Program, t *catalog.Table) []byte {
 	p.Project = withKey(p.Project, t)
 	return command.EncodeProgram(&p)

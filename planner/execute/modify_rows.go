@@ -11,28 +11,28 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// modifyRows executes an UPDATE or DELETE of what a query finds. It is part of a transaction, which
-// tells whether that is still so when the objects are changed.
+// modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects
+// whether the query's result has changed by the time the rows are written.
 func (e *Execution) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 	found := &foundRows{e: e, m: m, seen: map[object.ID]struct{}{}}
 	if err := found.read(ctx); err != nil {
 		return err
 	}
 	if e.outdated {
-		e.tx.keepLocks() // so the next start finds these rows as they are now
+		e.tx.keepLocks() // so that the rows cannot change again before the next attempt
 		return restarts(errConflict(m.Table, &command.Conflict{}))
 	}
 	defer e.present()()
 	return found.write(ctx)
 }
 
-// write changes the objects that were found.
+// write updates or deletes the collected rows.
 func (found *foundRows) write(ctx context.Context) error {
 	e, m, w := found.e, found.m, &writing{}
 	if err := w.prepare(ctx, e, m.Table, m.Kind, &m.Program, found.ids); err != nil {
 		return err
 	}
-	if m.Kind == command.Update { // the object exists, so its row is updated from the new one
+	if m.Kind == command.Update { // sent as an upsert: the row exists, so it is updated from the new values
 		w.cmd.Kind, w.cmd.Conflict = command.Create, command.ConflictUpdates
 		w.updates.matter = e.x.replaces(m.Table, m.Program.Set)
 		for i := range w.items {
@@ -61,14 +61,14 @@ func (found *foundRows) write(ctx context.Context) error {
 	return nil
 }
 
-// foundRows are the objects that a query has found to be changed.
+// rowsToModify collects the rows that a query has selected for an UPDATE or DELETE.
 type foundRows struct {
 	e        *Execution
 	m        *plan.ModifyRows
 	seen     map[object.ID]struct{}
 	ids      []object.ID
 	rows     [][]byte
-	rekeyed  rekeyed // that are not in ids
+	rekeyed  rekeyed // rows whose primary key changes; they are not in ids
 	returned [][]datum.Datum
 	size     int64
 }
@@ -95,7 +95,7 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := f.seen[id]; twice || !f.e.cascades && f.e.tx.print.Rewritten(f.e.tx.print.Object(id)) { // a foreign key must reach all rows
+	if _, twice := f.seen[id]; twice || !f.e.cascades && f.e.tx.print.Rewritten(f.e.tx.print.Object(id)) { // a referential action must reach all rows
 		if f.m.Once {
 			return pgerror.New(pgerror.CardinalityViolation, "MERGE command cannot affect row a second time").
 				WithHint("Ensure that not more than one source row matches any one target row.")
@@ -146,7 +146,8 @@ func (f *foundRows) add(ctx context.Context, row []datum.Datum) error {
 	return f.e.held.Add(ctx, size)
 }
 
-// refuseInView tests a new row by the views whose queries are run for each. These do not see what the statement writes.
+// checkViewOptions checks a new row against the WITH CHECK OPTION conditions that need a query per row. These
+// queries do not see the statement's own writes.
 func (f *foundRows) refuseInView(row []datum.Datum) error {
 	if f.m.Checks == nil {
 		return nil

@@ -15,38 +15,38 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// moveSearch finds the objects that a MOVE means, and decides where each should live. A mover has them moved,
-// a dryRun counts them.
+// moveSearch finds the objects that a MOVE selects and decides on a destination for each. A batchMover then moves
+// them, or a moveDryRun counts them.
 type moveSearch struct {
 	e    *Execution
 	m    *plan.Move
 	snap *catalog.Snapshot
-	to   object.PartitionID // 0: where the policy wants it
-	// policy asks the table's policy, and decided is told where each object should live.
+	to   object.PartitionID // the destination; 0 if the placement policy decides
+	// policy calls the table's placement policy. decided is called with each object and its destination.
 	policy  func(context.Context, PlaceRequest) (Places, error)
 	decided func(ctx context.Context, c candidate, to object.PartitionID, by catalog.Origin) error
 
-	notice string // why the fall-back has chosen
-	// groups are those that were found, where groups are moved.
+	notice string // why the fallback policy was used; empty if it was not
+	// groups holds the placement groups found so far, if the statement moves whole groups.
 	groups map[object.ID]struct{}
-	memory memory.Hold // of groups, of rows that were read by their keys, and of what the policy is told
-	asks   []candidate // waiting for the policy
-	asked  int64       // bytes of these
+	memory memory.Hold // memory of groups, rows read by key, and policy requests
+	asks   []candidate // objects waiting for the next policy call
+	asked  int64       // total size of pending
 }
 
 const (
-	// moveBytes is from how many bytes on a batch of MaxMoveBatch ends early: of the rows that a policy is asked about, and of the ids
-	// that the oracle is told.
+	// moveBytes is the size at which a batch ends before it reaches MaxMoveBatch objects. It applies to the rows
+	// sent to a policy and to the ids sent to the oracle.
 	moveBytes = 1 << 20
-	// groupBytes is what it takes to remember a group, beside its id.
+	// groupBytes is the memory needed to remember a placement group, excluding its id.
 	groupBytes = 48
 )
 
-// candidate is an object that the statement means.
+// moveCandidate is an object that a MOVE statement has selected.
 type candidate struct {
 	id     object.ID
 	from   object.PartitionID
-	values []datum.Datum // of the table's columns; only for policies
+	values []datum.Datum // the row's columns; set only if a policy decides
 	bytes  int64
 }
 
@@ -97,13 +97,13 @@ func (e *Execution) newMoveSearch(m *plan.Move) (*moveSearch, error) {
 	s.to = object.PartitionID(n)
 	if n < 1 || n > 1<<31 || s.snap.Partition(s.to) == nil {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "partition %d does not exist", n).
-			WithHint("SELECT partition FROM ssmr.partitions lists them.")
+			WithHint("Use SELECT partition FROM ssmr.partitions to list the partitions.")
 	}
 	return s, nil
 }
 
-// resolve returns which objects the statement means. Where it names them and their destination, they need not be
-// read: they are decided then, and that is all.
+// resolve returns the ids or key ranges that the statement selects. If the statement gives both the exact objects
+// and their destination, they need not be read. resolve then processes them itself and sets all to true.
 func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all bool, err error) {
 	if objects, err = s.m.Access.Resolve(&s.e.env); err != nil {
 		return objects, false, err
@@ -131,7 +131,7 @@ func (s *moveSearch) resolve(ctx context.Context) (objects plan.Objects, all boo
 	return objects, true, nil
 }
 
-// search reads the objects that the statement means, and decides about all.
+// search reads the selected objects and decides on a destination for each.
 func (s *moveSearch) search(ctx context.Context, objects plan.Objects) error {
 	if err := s.gather(ctx, objects); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (s *moveSearch) search(ctx context.Context, objects plan.Objects) error {
 	return s.ask(ctx)
 }
 
-// gather is search, but for objects that wait for the policy.
+// gather is like search, but leaves the last objects in pending instead of calling the policy for them.
 func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 	input, err := s.open(objects)
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 	defer input.Close()
 	for {
 		row, ok, err := input.Next(ctx)
-		s.e.leaveInstant() // all partitions have begun; who searches again wants to see what has been moved
+		s.e.leaveInstant() // the scan has started; a repeated search must see the completed moves
 		if !ok {
 			return err
 		}
@@ -156,14 +156,14 @@ func (s *moveSearch) gather(ctx context.Context, objects plan.Objects) error {
 		if err != nil {
 			return err
 		}
-		if err := s.consider(ctx, c); err != nil || s.m.Groups && objects.Home { // the first row speaks for its group
+		if err := s.consider(ctx, c); err != nil || s.m.Groups && objects.Home { // the first row represents its placement group
 			return err
 		}
 	}
 }
 
-// reconsider decides anew about objects, or groups, that were locked. Where a policy decides they are read again: the
-// holder of the lock may have changed what its answer rests on.
+// reconsider decides again about objects or placement groups that were locked. If a policy decides, the rows are
+// read again, because the lock holder may have changed the columns that the policy uses.
 func (s *moveSearch) reconsider(ctx context.Context, ids []object.ID) (err error) {
 	fixed := s.to != 0 || s.m.Table.Placement.Static
 	if slices.Sort(ids); !fixed && !s.m.Groups {
@@ -182,8 +182,7 @@ func (s *moveSearch) reconsider(ctx context.Context, ids []object.ID) (err error
 	return s.ask(ctx)
 }
 
-// open reads the program's rows, each with the partition that it came from
-// behind it.
+// open reads the selected rows, each followed by a column with its current partition.
 func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 	p := s.m.Program.Program
 	t := s.m.Table
@@ -193,7 +192,7 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 		Table: t.ID, Schema: t.Version, Program: command.EncodeProgram(&p),
 		Context: s.e.context(&s.m.Program), Limit: -1, ChunkBytes: s.e.x.cfg.ChunkBytes,
 	}
-	if s.e.snapshot != nil { // that of its subqueries
+	if s.e.snapshot != nil { // read the same snapshot as the subqueries
 		objects = s.e.inSnapshot(t, objects)
 	}
 	if objects.Spans == nil {
@@ -213,7 +212,7 @@ func (s *moveSearch) open(objects plan.Objects) (operator.Rows, error) {
 		if s.e.snapshot != nil && !slices.Contains(s.e.snapshot.parts, id) {
 			continue
 		}
-		if id != s.to || s.repins() { // what is there needs no move
+		if id != s.to || s.repins() { // objects at the destination need no move
 			parts = append(parts, id)
 		}
 	}
@@ -253,8 +252,7 @@ func (s *moveSearch) candidate(row []datum.Datum) (candidate, error) {
 	return c, err
 }
 
-// consider decides where an object is to go, or leaves it until the policy is
-// asked.
+// consider decides on an object's destination, or queues the object for the next policy call.
 func (s *moveSearch) consider(ctx context.Context, c candidate) error {
 	if s.m.Groups {
 		if _, known := s.groups[c.id]; known {
@@ -282,7 +280,7 @@ func (s *moveSearch) consider(ctx context.Context, c candidate) error {
 	return s.ask(ctx)
 }
 
-// ask asks the policy about the objects that wait for it.
+// askPolicy calls the placement policy for the pending objects.
 func (s *moveSearch) ask(ctx context.Context) error {
 	if len(s.asks) == 0 {
 		return nil
@@ -311,9 +309,9 @@ func (s *moveSearch) ask(ctx context.Context) error {
 	return nil
 }
 
-// repins reports whether the statement means also objects that are where it moves them
-// to: they are to be pinned, or not to be from now on.
+// changesPins reports whether the statement pins or unpins objects. If so, it also affects objects that are already
+// at the destination.
 func (s *moveSearch) repins() bool { return s.m.Pin != catalog.KeepPins }
 
-// byHand is the origin of what a user moves.
+// manualOrigin returns the origin that is recorded for a move to an explicit partition.
 func (s *moveSearch) byHand() catalog.Origin { return catalog.Origin{User: s.e.settings.user()} }

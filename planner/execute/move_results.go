@@ -11,12 +11,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// moveSum is what a MOVE has done.
+// moveSummary counts the outcomes of a MOVE.
 type moveSum struct {
 	moved  int64
 	left   int64 // objects whose move failed
-	pinned int64 // objects that stay where a user has moved them
-	// returned are groups that went back, because another one wants them where they were.
+	pinned int64 // objects that were not moved because a user has pinned them
+	// canceled counts placement groups whose move was reverted, because another request wants them in their
+	// original partition.
 	returned int64
 }
 
@@ -38,28 +39,28 @@ func (s *moveSum) took(_ *catalog.MoveRequest, results []catalog.MoveResult) (ba
 	return barred
 }
 
-// tell tells the client what it may not expect.
+// sendNotice notifies the client of objects that stayed in place because they are pinned.
 func (s *moveSum) tell(client *Settings) {
 	if s.pinned == 0 {
 		return
 	}
-	what := "one object stays where it is, because it was moved there by hand and is pinned"
+	what := "one object was not moved because it is pinned by an earlier manual move"
 	if s.pinned > 1 {
-		what = fmt.Sprintf("%d objects stay where they are, because they were moved there by hand and are pinned", s.pinned)
+		what = fmt.Sprintf("%d objects were not moved because they are pinned by an earlier manual move", s.pinned)
 	}
 	client.notice(plan.Notice{Code: "00000", Message: what})
 }
 
-// ended adds to an error what was moved.
+// finalError returns the statement's error, if any, with the number of completed moves in its detail.
 func (s *moveSum) ended(err error) error {
 	if err == nil && s.returned > 0 {
-		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: groups stay where they are").
-			WithHint("Another MOVE GROUP wants them there, or has been cancelled.")
+		err = pgerror.New(pgerror.QueryCanceled, "the move was cancelled: the placement groups stay where they are").
+			WithHint("Another MOVE GROUP requested their current partition, or was cancelled.")
 	}
 	if err == nil && s.left > 0 {
 		err = pgerror.New(pgerror.SerializationFailure, "some objects could not be moved").
-			WithDetail("None was moved.").
-			WithHint("Try again; SELECT * FROM ssmr.moves tells why.")
+			WithDetail("No objects were moved.").
+			WithHint("Try again. SELECT * FROM ssmr.moves shows the reason.")
 	}
 	if err == nil || s.moved == 0 {
 		return err
@@ -75,20 +76,20 @@ func (s *moveSum) ended(err error) error {
 	if copied.Code == pgerror.SerializationFailure || copied.Code == pgerror.CannotConnectNow {
 		copied.Code = pgerror.StatementCompletionUnknown
 	}
-	copied.Detail = fmt.Sprintf("%d objects were moved, and stay where they are now.", s.moved)
+	copied.Detail = fmt.Sprintf("%d objects were moved and remain in their new partitions.", s.moved)
 	if s.moved == 1 {
-		copied.Detail = "One object was moved, and stays where it is now."
+		copied.Detail = "One object was moved and remains in its new partition."
 	}
 	return &copied
 }
 
-// dryRun counts what a MOVE would move, by route.
+// moveDryRun counts the objects and bytes that a MOVE would transfer, by route.
 type dryRun map[route]*plan.FactMove
 
-// route is from where to where.
+// moveRoute is a pair of source and destination partitions.
 type route struct{ from, to object.PartitionID }
 
-// newDryRun has a search count in place of moving.
+// newMoveDryRun makes a search count objects instead of moving them.
 func newDryRun(s *moveSearch) dryRun {
 	d, place := dryRun{}, s.policy
 	s.policy = func(ctx context.Context, request PlaceRequest) (Places, error) {
@@ -115,7 +116,7 @@ func (d dryRun) count(c candidate, to object.PartitionID) {
 	f.Bytes += c.bytes
 }
 
-// shifts is by how much partitions would grow, as far as the run has come.
+// shifts returns the number of bytes by which each partition would grow, given the moves counted so far.
 func (d dryRun) shifts() map[object.PartitionID]int64 {
 	shifts := make(map[object.PartitionID]int64)
 	for _, f := range d {

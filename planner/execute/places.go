@@ -11,18 +11,18 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// choice is where a policy wants an object, and why.
+// placementChoice is the partition that a placement policy chose for an object, and the reason.
 type choice struct {
-	part   object.PartitionID // 0: it was not asked
+	part   object.PartitionID // 0 if the policy has not been asked
 	origin *catalog.Origin
 }
 
-// maxChoices bounds how often places are chosen in a row because the oracle knows limits
-// that this node did not know. The statement is planned anew after that.
+// maxPlacementAttempts limits how often partitions are chosen again because the oracle enforced limits that this
+// node had not seen yet. After that the statement is replanned.
 const maxChoices = 4
 
-// assignPlaces gives the items that live nowhere a location: the table's policy
-// chooses, the oracle says what stands.
+// assignPlaces assigns a location to the items that have none. The table's policy proposes a partition, and the
+// oracle returns the authoritative location.
 func (in *insertion) assignPlaces(ctx context.Context, count int, which func(*item) bool) error {
 	ids, at := in.pick(count, which)
 	_, refused, err := in.assign(ctx, in.tx, func(tries int) ([]catalog.Assignment, []int, error) {
@@ -48,9 +48,10 @@ func (in *insertion) assignPlaces(ctx context.Context, count int, which func(*it
 	return err
 }
 
-// assign has the oracle give a location to items (by index) that have none. choose says to which, and where they
-// should be; it is called again, with the number of the try, where a partition must not get them any more. refused says
-// that an item is to be where it was refused just now: its release is under way.
+// assign asks the oracle to assign locations to items that have none. choose returns the proposed assignments and
+// the indexes of their items. It is called again, with the attempt number, if a partition may no longer receive
+// them. refused is true if an item got the location at which it was just rejected, which means that the release of
+// that location is still in flight.
 func (j *job) assign(ctx context.Context, tx *Transaction, choose func(tries int) ([]catalog.Assignment, []int, error)) (at []int, refused bool, err error) {
 	for tries := 1; ; tries++ {
 		assignments, at, err := choose(tries)
@@ -69,14 +70,14 @@ func (j *job) assign(ctx context.Context, tx *Transaction, choose func(tries int
 		for n, i := range at {
 			it, l := &j.items[i], stands[n]
 			refused = refused || it.part == l.Partition && it.Version == l.Version
-			it.follow(l, plan.FromOracle, false) // what stands has arrived, or was never moved
+			it.follow(l, plan.FromOracle, false) // the object has arrived at this location, or has never moved
 		}
 		return at, refused, nil
 	}
 }
 
-// assign has the oracle give ids without a location one. ErrReplan: the table is being
-// changed, or is gone, or a partition must not get them any more (job.renew).
+// assign asks the oracle to assign locations to ids that have none. It returns ErrReplan if the table is being
+// altered or was dropped, or if a partition may no longer receive the ids (see objectRouter.refreshPlacement).
 func (x *Executor) assign(ctx context.Context, f *facts, assignments []catalog.Assignment) ([]object.Location, error) {
 	stop := f.locating()
 	stands, err := x.deps.Directory.Assign(ctx, assignments)
@@ -92,14 +93,14 @@ func (x *Executor) assign(ctx context.Context, f *facts, assignments []catalog.A
 	}
 	for _, l := range stands {
 		if l.Partition == 0 {
-			return nil, internalError("Assign gave no location")
+			return nil, internalError("Assign returned no location")
 		}
 	}
 	return stands, nil
 }
 
-// renew gets the newest catalog, for places to be chosen anew. ErrReplan: the table is not
-// as it was, or that has been tried too often.
+// refreshPlacement fetches the latest catalog so that partitions can be chosen again. It returns ErrReplan if the
+// table has changed or there have been too many attempts.
 func (j *job) renew(ctx context.Context, tx *Transaction, tries int) error {
 	if err := j.x.deps.Catalog.RefreshPlaces(ctx); err != nil {
 		return j.x.unasked(ctx, err)
@@ -108,7 +109,7 @@ func (j *job) renew(ctx context.Context, tx *Transaction, tries int) error {
 	t := snap.Tables[j.table.ID]
 	if own := tx.own(j.table.ID); own != nil {
 		t = own
-	} else if j.table.IndexEntries { // its descriptor never changes
+	} else if j.table.IndexEntries { // the descriptor of an index entry table never changes
 		t = j.table
 	}
 	if t == nil || t.Version != j.table.Version || t.Fenced || tries >= maxChoices {
@@ -116,10 +117,10 @@ func (j *job) renew(ctx context.Context, tx *Transaction, tries int) error {
 	}
 	j.snap = snap
 	j.wait.wanted = tries > 1
-	return j.wait.pause(ctx, "no partition accepts its objects for long")
+	return j.wait.pause(ctx, "the partitions that accept the objects keep changing")
 }
 
-// choose asks the policy about the items (by index) that it was not asked about.
+// choose calls the placement policy for the items at the given indexes that have no choice yet.
 func (in *insertion) choose(ctx context.Context, at []int) error {
 	if in.chosen == nil {
 		in.chosen = make([]choice, len(in.items))
@@ -176,7 +177,7 @@ func (in *insertion) choose(ctx context.Context, at []int) error {
 	return nil
 }
 
-// origin is who has chosen the place of object n of a request, and why.
+// origin returns the user, policy and reason behind the placement of object n of the request.
 func (p *Places) origin(user string, n int) catalog.Origin {
 	o := catalog.Origin{User: user, Policy: p.Policy, Version: p.Version}
 	if p.Reasons != nil {
@@ -185,8 +186,8 @@ func (p *Places) origin(user string, n int) catalog.Origin {
 	return o
 }
 
-// choosePlaces asks a table's policy (Policies.Place, or Replace). A partition that does not
-// exist in the snapshot of the statement is an error of the caller's own.
+// choosePlaces calls a placement policy (PlacementPolicies.Place or Relocate) and checks the answer. A partition
+// that is missing from the statement's catalog snapshot is an internal error.
 func choosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.Context, PlaceRequest) (Places, error), request PlaceRequest) (Places, error) {
 	places, err := ask(ctx, request)
 	if ctx.Err() != nil {
@@ -206,8 +207,8 @@ func choosePlaces(ctx context.Context, snap *catalog.Snapshot, ask func(context.
 	return places, nil
 }
 
-// remember has the transaction keep why the objects are where they are, for when it has
-// to place them again.
+// rememberOrigins stores the reason for each placement in the transaction, in case the locations have to be
+// assigned again.
 func (in *insertion) remember() {
 	if in.e.tx == nil {
 		return
@@ -219,8 +220,8 @@ func (in *insertion) remember() {
 	}
 }
 
-// shelter gives an id a location without asking a policy, so that its absence can be seen:
-// its home, or another partition that may get objects of the table.
+// temporaryAssignment chooses a location for an id without calling a policy, so that a partition can verify that
+// the object is absent. It picks the id's home partition, or another that may receive objects of the table.
 func shelter(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.Assignment, error) {
 	a := catalog.Assignment{ID: id, Partition: snap.Home(t, id).Partition,
 		Origin: catalog.Origin{Policy: "hash", Reason: "it was looked for before it was created"}}
@@ -239,15 +240,15 @@ func shelter(snap *catalog.Snapshot, t *catalog.Table, id object.ID) (catalog.As
 		}
 	}
 	if len(others) == 0 {
-		return a, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition may get objects of table %q", t.Name).WithDetail("For one, %s.", why)
+		return a, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition may get objects of table %q", t.Name).WithDetail("For example, %s.", why)
 	}
 	a.Partition = others[int(t.Slot(id))%len(others)]
 	return a, nil
 }
 
-// closedHome refuses to create objects whose home accepts none. It costs a look at each
-// partition where all accept. ON CONFLICT may mean objects that exist: they are looked for.
-// The entries of indexes are not refused: their rows have a place.
+// rejectClosedHome fails if a new object's home partition is closed to new objects. If no partition is closed, it
+// costs only one pass over the partitions. With ON CONFLICT the objects may already exist, so they are looked up
+// first. Index entries are never rejected, because their rows already have a location.
 func (w *writing) closedHome(ctx context.Context) error {
 	if w.table.IndexEntries || !slices.ContainsFunc(w.snap.Partitions, func(p catalog.Partition) bool { return p.Closed }) {
 		return nil
@@ -275,15 +276,15 @@ func (w *writing) closedHome(ctx context.Context) error {
 	}
 	for _, it := range at {
 		if !exist[it.ID] {
-			return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, w.table, "", "partition %d accepts no objects, and is the home of a row of table %q",
+			return command.ConstraintError(pgerror.ObjectNotInPrerequisiteState, w.table, "", "partition %d accepts no objects, but is the home partition of a row of table %q",
 				it.part, w.table.Name).WithDetail("The row has the key (%s).", plan.KeyOrHex(w.table, it.ID)).
-				WithHint("The table's placement follows from the key alone. ALTER PARTITION %d SET (accepting = true), or ALTER TABLE to a placement that is not static.", it.part)
+				WithHint("The table's placement depends only on the key. Use ALTER PARTITION %d SET (accepting = true), or use ALTER TABLE to choose a placement that is not static.", it.part)
 		}
 	}
 	return nil
 }
 
-// existing looks for objects by their ids.
+// existing returns the subset of ids whose objects exist.
 func (j *job) existing(ctx context.Context, ids []object.ID) (map[object.ID]bool, error) {
 	p := command.Program{Project: withKey(nil, j.table)}
 	slices.Sort(ids)

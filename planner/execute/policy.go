@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// changePolicy makes, changes or drops a policy. Its program has to run on this node, and
-// to accept the tables that are placed by it, before the oracle hears of it.
+// changePolicy creates, alters or drops a placement policy. Before the change is sent to the oracle, the policy's
+// plugin must start on this node and accept the tables that use it.
 func (e *Execution) changePolicy(ctx context.Context, c *plan.ChangePolicy) error {
 	if c.Missing {
 		e.settings.notice(plan.MissingPolicyNotice(c.Change.Policy.Name))
@@ -31,10 +31,10 @@ func (e *Execution) changePartition(ctx context.Context, c *plan.ChangePartition
 	return schemaError(ctx, e.x.deps.Schema.ChangePartition(ctx, c.Change))
 }
 
-// HomeReason is the reason of an object of a static table that was never moved.
+// HomeReason is the placement reason that is reported for an object of a static table that was never moved.
 const HomeReason = "the home of its key"
 
-// historyRows is the stream of the places of objects.
+// placementHistoryRows returns the placement history of objects.
 type historyRows struct {
 	e      *Execution
 	table  *catalog.Table
@@ -42,14 +42,14 @@ type historyRows struct {
 	places []catalog.Placed
 }
 
-// openHistory makes the stream of SHOW PLACEMENT HISTORY.
+// openHistory opens the row stream for SHOW PLACEMENT HISTORY.
 func (e *Execution) openHistory(h *plan.PlacementHistory) (operator.Rows, error) {
 	objects, err := h.Access.Resolve(&e.env)
 	if err != nil {
 		return nil, err
 	}
 	ids := objects.IDs
-	if len(objects.Spans) > 0 { // what they begin with tells the group
+	if len(objects.Spans) > 0 { // the start of the range identifies the placement group
 		ids = []object.ID{objects.Spans[0].Start}
 	}
 	return &historyRows{e: e, table: h.Table, ids: ids}, nil
@@ -70,8 +70,8 @@ func (r *historyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return status.PlacedRow(p), true, nil
 }
 
-// ask asks the directory about an object. One of a static table that it has no entry of
-// is where its key says.
+// ask fetches an object's history from the directory. An object of a static table that has no directory entry is in
+// its home partition.
 func (r *historyRows) ask(ctx context.Context, id object.ID) error {
 	x := r.e.x
 	places, err := x.deps.Directory.History(ctx, id)

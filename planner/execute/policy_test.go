@@ -163,7 +163,7 @@ func TestPins(t *testing.T) {
 		}
 		*told = nil
 		b.must(nil, "MOVE a TO POLICY")
-		if len(*told) != 1 || !strings.Contains((*told)[0], " by hand and is pinned") && !strings.Contains((*told)[0], "2 objects stay where they are") {
+		if len(*told) != 1 || !strings.Contains((*told)[0], "one object was not moved because it is pinned") && !strings.Contains((*told)[0], "2 objects were not moved because they are pinned") {
 			t.Errorf("told %q", *told)
 		}
 		for _, n := range []int64{1, 2} {
@@ -477,7 +477,7 @@ func TestExplainOfBarredMoves(t *testing.T) {
 		t.Errorf("told %q", *told)
 	}
 	b.limit(2, catalog.PartitionLimits{Closed: true})
-	if explain(); !slices.Equal(*told, []string{"01000 it would fail: partition 2 accepts no objects"}) {
+	if explain(); !slices.Equal(*told, []string{"01000 the statement would fail: partition 2 accepts no objects"}) {
 		t.Errorf("told %q", *told)
 	}
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// proposal is what a transaction has read, and with write what it has written, on its
-// way to where the objects live now. It goes in rounds as a job does, with a job for
-// each table.
+// txnRouter routes a transaction's read set, and its writes if write is true, to the partitions that currently
+// store the objects. It works in rounds, with one objectRouter per table.
 type proposal struct {
 	x      *Executor
 	f      *facts
@@ -26,17 +25,17 @@ type proposal struct {
 	wait     waiter
 	round    int
 	awaited  int
-	spared   int         // rounds that do not count
-	assigned []object.ID // ids that were given a location so that their absence can be checked
+	spared   int         // rounds that do not count towards Config.MaxRounds
+	assigned []object.ID // ids given a temporary location so that their absence can be checked
 }
 
-// proposed is a proposal's objects of one table; objects[i] goes with job.items[i].
+// txnTableRouter holds a txnRouter's objects of one table. objects[i] corresponds to items[i].
 type proposed struct {
 	job
 	objects []*footprint.Object
 }
 
-// propose makes a proposal of these objects and ranges.
+// newRouter returns a txnRouter for the given objects and ranges.
 func (t *Transaction) propose(ctx context.Context, f *facts, objects []*footprint.Object, ranges []*footprint.Range, write bool) (*proposal, error) {
 	p := &proposal{x: t.x, f: f, t: t, write: write, ranges: ranges}
 	p.wait = waiter{patience: t.x.cfg.Patience, rand: t.x.cfg.Rand}
@@ -71,8 +70,7 @@ func (t *Transaction) propose(ctx context.Context, f *facts, objects []*footprin
 	return p, nil
 }
 
-// recall begins with where an object was when it was read, unless the cache knows
-// better.
+// initLocation starts with the location at which the object was read, unless the cache has a newer one.
 func (b *proposed) recall(it *item, o *footprint.Object) {
 	switch l, ok := b.x.deps.Directory.Lookup(it.ID); {
 	case ok && l.Partition != 0 && l.Version >= o.Version:
@@ -81,13 +79,13 @@ func (b *proposed) recall(it *item, o *footprint.Object) {
 		it.follow(o.Location, plan.FromCache, o.Arriving)
 		it.doubt = o.Doubt
 	case !b.table.Placement.Static:
-		it.doubt = true // it lived nowhere
+		it.doubt = true // it had no location when it was read
 	}
 }
 
-// place finds out where all objects live. An object that lives nowhere, and did not
-// exist when it was read, is as it was; to write, or to keep others from creating it
-// while others are written, it is given a location.
+// place locates all objects. An object that did not exist when it was read, and still has no location, is
+// unchanged. At commit such an object is assigned a location, either to write it or to prevent others from creating
+// it concurrently.
 func (p *proposal) place(ctx context.Context) error {
 	for _, b := range p.tables {
 		if p.write && !b.table.Placement.Static {
@@ -119,9 +117,8 @@ func (p *proposal) assign(ctx context.Context, b *proposed) error {
 	return p.failed(err)
 }
 
-// assignments are where the items (by index) are to be that did not exist when they were
-// read, and live nowhere: where the policy wanted them when they were created, as long as
-// they may be there.
+// assignments returns locations for the items that did not exist when they were read and have no location, together
+// with their indexes. It keeps the policy's original choice if that partition may still receive the object.
 func (b *proposed) assignments() (out []catalog.Assignment, at []int, err error) {
 	for i := range b.items {
 		it, o := &b.items[i], b.objects[i]
@@ -137,7 +134,8 @@ func (b *proposed) assignments() (out []catalog.Assignment, at []int, err error)
 	return out, at, nil
 }
 
-// reassignment puts an id where an object was to be, as long as it may be there.
+// reassignment assigns id to the partition that was chosen for o, or to a substitute if that partition may no
+// longer receive it.
 func reassignment(snap *catalog.Snapshot, t *catalog.Table, id object.ID, o *footprint.Object) (catalog.Assignment, error) {
 	wanted := catalog.Assignment{ID: id, Partition: o.Partition}
 	if o.Origin != nil {
@@ -159,7 +157,8 @@ func allows(snap *catalog.Snapshot, t *catalog.Table, p *catalog.Partition) bool
 	return ok
 }
 
-// failed is the error of a proposal whose tables have changed, or err itself.
+// failed fails the transaction if err is ErrReplan, which means that a table was altered. It returns other errors
+// unchanged.
 func (p *proposal) failed(err error) error {
 	if err == ErrReplan {
 		return p.t.fail(errTableChanged(p.tables[0].table.Name))
@@ -167,7 +166,7 @@ func (p *proposal) failed(err error) error {
 	return err
 }
 
-// shares makes the parts of this round.
+// buildParts builds the request for each participating partition in this round.
 func (p *proposal) shares(ctx context.Context) ([]command.Share, error) {
 	parts := p.t.print.Parts(p.ranges)
 	for _, b := range p.tables {
@@ -180,7 +179,7 @@ func (p *proposal) shares(ctx context.Context) ([]command.Share, error) {
 				continue
 			}
 			t := it.Target
-			// Who creates it says so; of any other the partition has to be sure.
+			// A cached location must be verified by the partition, unless the transaction creates the object.
 			t.Unsure = it.from == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
 			parts.Add(it.part, o.Effect(t, p.write))
 		}
@@ -188,20 +187,20 @@ func (p *proposal) shares(ctx context.Context) ([]command.Share, error) {
 	return parts.Shares(), nil
 }
 
-// take goes through the votes on the parts. done says that all are yes; otherwise,
-// without an error, there is to be another round.
+// processVotes handles the partitions' votes. done is true if all are yes. If done is false and there is no error,
+// another round is needed.
 func (p *proposal) take(ctx context.Context, shares []command.Share, votes []*command.Vote) (done bool, err error) {
 	if len(votes) != len(shares) {
-		return false, internalError("%d votes on %d parts", len(votes), len(shares))
+		return false, internalError("got %d votes for %d parts", len(votes), len(shares))
 	}
 	done = true
-	others, waits := false, true // waits: all who refuse it wait for what is under way there
+	others, waits := false, true // waits: every rejection is a wait for an operation in flight
 	for i, v := range votes {
 		switch {
 		case v.Yes():
 			continue
 		case v.Refusal != nil && v.Refusal.Reason == command.Aborted:
-			done = false // because of another one's vote, as a rule
+			done = false // usually caused by another partition's vote
 			continue
 		case v.Refusal == nil && v.Conflict != nil:
 			return false, p.t.conflict(v.Conflict)
@@ -220,9 +219,9 @@ func (p *proposal) take(ctx context.Context, shares []command.Share, votes []*co
 	}
 	p.wait.wanted = p.wait.wanted || !others
 	p.f.retried()
-	if others && waits && p.spared < maxSpared*p.x.cfg.MaxRounds { // a large transaction may take a minute to be concluded
+	if others && waits && p.spared < maxSpared*p.x.cfg.MaxRounds { // the second commit phase of a large transaction may take a minute
 		p.spared++
-		return false, p.wait.pause(ctx, "it waits for an object")
+		return false, p.wait.pause(ctx, "it is waiting for an object")
 	}
 	if p.round++; p.round > p.x.cfg.MaxRounds {
 		return false, p.t.fail(errChased("an object of the transaction"))
@@ -230,12 +229,12 @@ func (p *proposal) take(ctx context.Context, shares []command.Share, votes []*co
 	if p.round > 3 {
 		p.wait.wanted = true
 	}
-	return false, p.wait.pause(ctx, "it waits for an object")
+	return false, p.wait.pause(ctx, "it is waiting for an object")
 }
 
-// remember keeps where the objects were found. One that lives nowhere stays where it was
-// to be, in doubt: the transaction has written it, or is about to, and some partition has
-// to show it then.
+// rememberLocations stores the objects' locations in the read/write set. An object without a location keeps its
+// intended one, marked as unconfirmed. The transaction has written it or is about to, so some partition must be
+// able to return it.
 func (p *proposal) remember() {
 	for _, b := range p.tables {
 		for i, o := range b.objects {
@@ -248,7 +247,7 @@ func (p *proposal) remember() {
 	}
 }
 
-// refused deals with a refusal: nothing took effect.
+// handleRejection handles a partition's rejection. The request has had no effect.
 func (p *proposal) refused(ctx context.Context, s *command.Share, v *command.Vote) error {
 	switch r := v.Refusal; r.Reason {
 	case command.Elsewhere:
@@ -284,11 +283,11 @@ func (p *proposal) refused(ctx context.Context, s *command.Share, v *command.Vot
 		p.wait.wanted = true
 		return nil
 	default:
-		return internalError("partition %d refuses for reason %d", s.Partition, r.Reason)
+		return internalError("partition %d rejected the request with unexpected reason %d", s.Partition, r.Reason)
 	}
 }
 
-// name names a table of a share, in an error.
+// name returns a table name for an error about a part, preferring a table whose version has changed.
 func (p *proposal) name(s *command.Share) string {
 	snap := p.x.deps.Catalog.Catalog()
 	name := ""
@@ -305,7 +304,7 @@ func (p *proposal) name(s *command.Share) string {
 	return name
 }
 
-// elsewhere takes what a partition said of objects that it does not own.
+// handleRedirects applies a partition's redirects for objects that it does not own.
 func (p *proposal) elsewhere(s *command.Share, redirects []command.Redirect) {
 	p.t.learn(redirects)
 	for _, b := range p.tables {

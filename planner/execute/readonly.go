@@ -12,17 +12,17 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A READ ONLY transaction, unless it is to read what is committed, reads one snapshot of all partitions, which is taken by its first
-// statement and kept until its end. It notes nothing and checks nothing, so that no other
-// transaction can make it fail.
+// A READ ONLY transaction, except under READ COMMITTED, reads one snapshot of all partitions. The first statement
+// takes the snapshot, and it is kept until the transaction ends. Such a transaction records and validates no reads,
+// so other transactions cannot make it fail.
 
-// KeptSnapshot is the snapshot of a transaction, and of others that have imported it. Their
-// statements do not end it.
+// SharedSnapshot is a reference-counted snapshot that is shared by the scans of a statement, or by a transaction
+// and those that import its snapshot. Closing a scan does not release it.
 type KeptSnapshot struct {
 	Snapshot
 	parts  []object.PartitionID
-	users  atomic.Int32 // transactions
-	single bool         // it is of one statement, which can be started over
+	users  atomic.Int32 // reference count
+	single bool         // true if it belongs to one statement, which can be restarted
 }
 
 // Close does nothing.
@@ -34,21 +34,20 @@ func (s *KeptSnapshot) leave() {
 	}
 }
 
-// Export returns the transaction's snapshot, which is taken where there is none yet; nil for
-// a transaction that reads none. Others may import it before this one ends.
+// Export returns the transaction's snapshot, taking it first if necessary. It returns nil if the transaction does
+// not read from a snapshot. Other transactions may import the snapshot until this one ends.
 func (t *Transaction) Export(ctx context.Context) (*KeptSnapshot, error) {
 	err := t.takeSnapshot(ctx)
 	return t.snapshot, err
 }
 
-// Import has a READ ONLY transaction that has read nothing yet read another one's snapshot.
+// Import makes a READ ONLY transaction that has not read anything yet use another transaction's snapshot.
 func (t *Transaction) Import(s *KeptSnapshot) {
 	s.users.Add(1)
 	t.snapshot = s
 }
 
-// takeSnapshot takes the snapshot, if the transaction is to read one: it cannot write any
-// more, and has not begun to read.
+// takeSnapshot takes the transaction's snapshot if the transaction can never write and has not read anything yet.
 func (t *Transaction) takeSnapshot(ctx context.Context) error {
 	t.readsNewest = t.readsNewest || !t.readsOnly
 	if t.readsNewest || t.opts.ReadCommitted || !t.Empty() {
@@ -62,7 +61,7 @@ func (t *Transaction) takeSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// keepSnapshot takes a snapshot of all partitions.
+// newSharedSnapshot takes a snapshot of all partitions.
 func (x *Executor) keepSnapshot(ctx context.Context) (*KeptSnapshot, error) {
 	snap := x.deps.Catalog.Catalog()
 	if len(snap.Partitions) == 0 {
@@ -81,9 +80,9 @@ func (x *Executor) keepSnapshot(ctx context.Context) (*KeptSnapshot, error) {
 	return kept, nil
 }
 
-// takeSnapshot decides what state the statement reads. One with several scans outside of a
-// transaction takes a snapshot for all of them, and so does each of READ COMMITTED; another
-// transaction sees to it that all that it reads is of one state.
+// takeSnapshot decides which state the statement reads. Outside a transaction and under READ COMMITTED, a statement
+// with several scans takes one snapshot for all of them. Other transactions have their own snapshot or validate
+// their reads.
 func (e *Execution) takeSnapshot(ctx context.Context) error {
 	if e.tx != nil && e.tx.snapshot != nil {
 		e.snapshot = e.tx.snapshot
@@ -95,7 +94,8 @@ func (e *Execution) takeSnapshot(ctx context.Context) error {
 	return e.takeInstant(ctx)
 }
 
-// takeInstant has all scans from now on read one state. The statement has read nothing before, or has such a state.
+// takeStatementSnapshot makes all later scans of the statement read one consistent state. The statement must not
+// have read anything yet, unless it already has such a state.
 func (e *Execution) takeInstant(ctx context.Context) error {
 	if e.snapshot != nil || e.tx != nil && !e.tx.opts.ReadCommitted || e.tx == nil && e.settings.MaxStaleness > 0 {
 		return nil
@@ -110,7 +110,7 @@ func (e *Execution) takeInstant(ctx context.Context) error {
 	return nil
 }
 
-// leaveInstant has scans from now on read the newest state.
+// releaseSnapshot makes later scans read the latest state.
 func (e *Execution) leaveInstant() {
 	if e.snapshot != nil && e.snapshot.single {
 		e.snapshot.leave()
@@ -118,8 +118,9 @@ func (e *Execution) leaveInstant() {
 	e.snapshot = nil
 }
 
-// snapshotOf is the state that scans of a table read; nil: the newest. Nobody else writes a session's temporary tables,
-// so a READ ONLY transaction may write them, and sees what it has written.
+// snapshotOf returns the snapshot that scans of a table read, or nil for the latest state. Temporary tables are
+// exempt from a transaction's snapshot. No other session writes them, so a READ ONLY transaction may write them and
+// must see its own writes.
 func (e *Execution) snapshotOf(t *catalog.Table) *KeptSnapshot {
 	if e.snapshot == nil || !e.snapshot.single && e.tx != nil && e.tx.Catalog().Temporary(t) {
 		return nil
@@ -133,9 +134,9 @@ func (e *Execution) readsByIndex() bool {
 	return query && e.plan.ByGlobalIndex() || e.plan.ReadsEntries
 }
 
-// inSnapshot is what a scan of the transaction's snapshot reads. Objects may have moved
-// since it was taken, and nobody knows any more where they were: they are looked for as
-// ranges are, in their static home or in all partitions.
+// idsAsRanges converts object ids to single-key ranges for reading a snapshot. Objects may have moved since the
+// snapshot was taken, and their earlier locations are not recorded. They are therefore searched for like ranges, in
+// their home partition or in all partitions.
 func (e *Execution) inSnapshot(t *catalog.Table, o plan.Objects) plan.Objects {
 	if len(o.IDs) == 0 {
 		return o
@@ -155,8 +156,9 @@ func (e *Execution) inSnapshot(t *catalog.Table, o plan.Objects) plan.Objects {
 	return out
 }
 
-// lostSnapshot is the error of a read of the transaction's snapshot. Starting the statement
-// over would not help; nor, where the partition has no majority, starting the transaction over.
+// lostSnapshot converts the error of a read from the transaction's snapshot. Restarting the statement would not
+// help. If the partition has no quorum, restarting the transaction would not help either, so that error is returned
+// instead.
 func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err error) error {
 	var again *restart
 	switch {
@@ -169,8 +171,8 @@ func (r *scanRows) lostSnapshot(ctx context.Context, p object.PartitionID, err e
 		} else if !errors.As(err, &again) {
 			return err
 		}
-		return pgerror.New(pgerror.SerializationFailure, "the snapshot of the transaction is lost").
-			WithDetail("A node that held a part of it has ended, or could not be reached.").WithHint(retryHint)
+		return pgerror.New(pgerror.SerializationFailure, "the snapshot of the transaction was lost").
+			WithDetail("A node that held part of the snapshot has stopped or is unreachable.").WithHint(retryHint)
 	}
 	return err
 }

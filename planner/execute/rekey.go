@@ -12,27 +12,27 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A row is known by its primary key, and lives where that says. One that gets another key is deleted and
-// created in the same transaction. Where it has a directory entry of its own, its policy is told where it lives, and the oracle gives
-// the new id the old one's history and pin.
+// A row's primary key determines its id and its location. A row whose primary key changes is therefore deleted and
+// created again in the same transaction. If the row has its own directory entry, the placement policy receives its
+// current partition, and the oracle transfers the old id's history and pin to the new id.
 
-// formerRow is what a row was before it got another key.
+// previousRowLocation is a row's id and partition before its primary key changed.
 type formerRow struct {
 	id   object.ID
 	part object.PartitionID
 }
 
-// heirOverhead is what a transaction takes to remember a new id, beside its bytes.
+// rekeyedIDOverhead is the memory that a transaction needs to remember a row's new id, excluding the id itself.
 const heirOverhead = 32
 
-// rekeyed are the rows that an UPDATE gives other keys.
+// rekeyedRows collects the rows whose primary key an UPDATE changes.
 type rekeyed struct {
 	gone    []object.ID
 	made    []plan.Created
 	changes []rowChange
 }
 
-// add adds a row of the statement's query, with the ids that it has and will have.
+// add checks and adds a row from the statement's query, with its old and new ids.
 func (r *rekeyed) add(f *foundRows, from, to object.ID, row []datum.Datum, encoded []byte) error {
 	t, env := f.m.Table, &f.e.env
 	row = slices.Clone(row)
@@ -53,13 +53,14 @@ func (r *rekeyed) add(f *foundRows, from, to object.ID, row []datum.Datum, encod
 	return nil
 }
 
-// rekey deletes the rows under their old keys, and then creates them: one may take the key that another has had.
+// rekey deletes all rows under their old keys before it creates them under the new ones, so that one row can take
+// over another's key.
 func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) error {
 	if len(r.made) == 0 {
 		return nil
 	}
 	made := make(map[object.ID]bool, len(r.made))
-	var twice *plan.Created // of several the first, in whichever order the partitions have answered
+	var twice *plan.Created // the smallest duplicate, so that the error does not depend on response order
 	for i := range r.made {
 		row := &r.made[i]
 		if made[row.ID] && (twice == nil || row.ID < twice.ID) {
@@ -90,8 +91,8 @@ func (e *Execution) rekey(ctx context.Context, t *catalog.Table, r *rekeyed) err
 	return in.create(ctx, nil)
 }
 
-// updateOnNode carries out an update that partitions cannot: it sets columns of the primary key, or serial ones to their next values.
-// A scan gives each row as it will be, and as it is.
+// updateOnNode executes an update that cannot be pushed down, because it sets primary key columns or takes new
+// values for serial columns. A scan returns the new and the old version of each row.
 func (e *Execution) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
 	t := m.Table
 	old := make([]expr.Expr, len(t.Columns))

@@ -17,30 +17,31 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// replacer has policies asked again about objects whose columns have changed, and moves
-// those that are to live elsewhere: in the background, behind the statement.
+// relocator is a background worker that asks placement policies about updated objects, and moves those that now
+// belong in another partition.
 type replacer struct {
 	x    *Executor
 	stop context.CancelFunc
-	done chan struct{} // closed when the worker has ended; nil before it begins
+	done chan struct{} // closed when the worker exits; nil until it starts
 	wake chan struct{}
-	// copying is where groups are going whose moves go on, while a row of theirs waits here. It is the worker's.
+	// copying maps each placement group that is still being moved, and has a row in the queue, to its destination.
+	// Only the worker accesses it.
 	copying map[object.ID]object.PartitionID
 
-	mu     sync.Mutex // guards what follows, stop and done
+	mu     sync.Mutex // guards stop, done and the fields below
 	closed bool
 	queued map[object.ID]struct{}
-	bytes  int       // of their ids
-	ready  []waiting // as they came
-	later  []waiting // by due
-	// room is, for tables with a budget, when there is room for one more object behind those
-	// that wait for it.
+	bytes  int       // total size of the queued ids
+	ready  []waiting // objects that are due, in arrival order
+	later  []waiting // objects to retry, sorted by due time
+	// budgetFreeAt is, for each table with a move budget, the time at which the budget allows one more move after
+	// those already queued.
 	room map[object.TableID]time.Time
 
 	asked, moved, deferred, dropped atomic.Int64
 }
 
-// waiting is an object that a policy is to be asked about.
+// queuedRelocation is an object that is waiting for its placement policy to be asked.
 type waiting struct {
 	id       object.ID
 	tries    int
@@ -48,14 +49,14 @@ type waiting struct {
 	due      time.Time
 }
 
-// replaced is what became of an object, and what it takes.
+// relocationResult is the outcome of relocating one object, with the object's destination and size.
 type replaced struct {
 	result catalog.MoveResult
 	to     object.PartitionID
 	bytes  int64
 }
 
-// replacements are the results of objects that a policy was asked about again.
+// relocationResults collects the outcomes of a relocation batch by directory id.
 type replacements map[object.ID]replaced
 
 func (r replacements) took(request *catalog.MoveRequest, results []catalog.MoveResult) (barred bool) {
@@ -66,15 +67,15 @@ func (r replacements) took(request *catalog.MoveRequest, results []catalog.MoveR
 }
 
 const (
-	// maxReplaceBytes bounds the ids that wait.
+	// maxRelocateBytes limits the total size of the queued ids.
 	maxReplaceBytes = 4 << 20
-	// maxReplaceFailures is how often an object's move may fail.
+	// maxRelocateFailures is the number of failed moves after which an object is dropped from the queue.
 	maxReplaceFailures = 16
 	firstReplacePause  = 100 * time.Millisecond
-	// replaceTick is how far apart batches of what is tried again are.
+	// relocateTick is the granularity of retry times, which groups retries into batches.
 	replaceTick = 50 * time.Millisecond
-	// longestReplacePause is the longest pause between two tries, where a quarter of the
-	// table's cool-down is not longer.
+	// maxRelocatePause is the longest pause between two attempts, unless a quarter of the table's cool-down is
+	// longer.
 	longestReplacePause = 30 * time.Second
 )
 
@@ -83,8 +84,8 @@ func newReplacer(x *Executor) *replacer {
 		room: make(map[object.TableID]time.Time), copying: make(map[object.ID]object.PartitionID)}
 }
 
-// add has a policy asked about objects soon. It does not wait; what does not fit is
-// dropped, and counted.
+// add queues objects for relocation. It does not block. Objects that do not fit in the queue are dropped and
+// counted.
 func (r *replacer) add(ids []object.ID) {
 	if len(ids) == 0 {
 		return
@@ -105,7 +106,7 @@ func (r *replacer) add(ids []object.ID) {
 	}
 }
 
-// put queues one object; the caller holds mu.
+// put queues one object. The caller must hold mu.
 func (r *replacer) put(w waiting) {
 	if _, twice := r.queued[w.id]; twice {
 		return
@@ -123,7 +124,7 @@ func (r *replacer) put(w waiting) {
 	r.later = slices.Insert(r.later, at, w)
 }
 
-// close ends the worker, and waits for it.
+// close stops the worker and waits for it to exit.
 func (r *replacer) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -137,7 +138,7 @@ func (r *replacer) close() {
 	}
 }
 
-// run is the worker.
+// run is the worker's main loop.
 func (r *replacer) run(ctx context.Context, done chan struct{}) {
 	defer close(done)
 	for {
@@ -160,8 +161,8 @@ func (r *replacer) run(ctx context.Context, done chan struct{}) {
 	}
 }
 
-// take takes a batch of what is due: objects of one table. pause is how long there is
-// nothing to do otherwise.
+// take removes a batch of due objects of one table from the queue. If the batch is empty, pause is the time until
+// the next object is due.
 func (r *replacer) take(now time.Time) (batch []waiting, pause time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -186,10 +187,10 @@ func (r *replacer) take(now time.Time) (batch []waiting, pause time.Duration) {
 	return batch, pause
 }
 
-// replace has a policy asked about a batch, and what it wants moved.
+// relocate asks the policy about a batch, moves the objects accordingly, and schedules retries.
 func (r *replacer) replace(ctx context.Context, batch []waiting) {
 	t := r.x.deps.Catalog.Catalog().Tables[batch[0].id.Table()]
-	if t == nil || t.Placement.Static { // dropped, or changed since
+	if t == nil || t.Placement.Static { // the table was dropped or altered
 		r.mu.Lock()
 		delete(r.room, batch[0].id.Table())
 		r.mu.Unlock()
@@ -203,7 +204,7 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 	slices.Sort(ids)
 	err := r.x.replaceObjects(ctx, t, ids, results)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, ErrReplan) && !errors.Is(err, ErrRestart) {
-		r.x.cfg.Logger.Warn("objects could not be placed anew", "table", t.Name, "error", err)
+		r.x.cfg.Logger.Warn("could not relocate objects", "table", t.Name, "error", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -212,7 +213,7 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 		was, told := results[id]
 		switch {
 		case told && (was.result == catalog.Moved || was.result == catalog.MoveGoesOn):
-			if r.copying[id] != was.to { // else it was counted
+			if r.copying[id] != was.to { // otherwise this move was already counted
 				r.moved.Add(1)
 			}
 		case told && was.result == catalog.Barred:
@@ -233,8 +234,8 @@ func (r *replacer) replace(ctx context.Context, batch []waiting) {
 	r.followCopies(t, batch, results)
 }
 
-// followCopies has the policy asked again about one row of each group whose move goes on, until it has arrived: the row may
-// be changed back meanwhile. The caller holds mu.
+// followCopies requeues one row of each placement group that is still being moved, until the move completes. The
+// row may be changed back during the move, so the policy has to be asked again. The caller must hold mu.
 func (r *replacer) followCopies(t *catalog.Table, batch []waiting, results replacements) {
 	for _, w := range batch {
 		id := t.DirectoryID(w.id)
@@ -248,13 +249,13 @@ func (r *replacer) followCopies(t *catalog.Table, batch []waiting, results repla
 		}
 		delete(results, id)
 	}
-	if len(r.queued) == 0 { // rows may have been deleted, or dropped from the queue
+	if len(r.queued) == 0 { // the rows may have been deleted or dropped from the queue
 		clear(r.copying)
 	}
 }
 
-// again has an object tried again; the caller holds mu. What the table's budget has
-// deferred comes back as fast as the budget allows.
+// scheduleRetry requeues an object with exponential backoff. Objects deferred by the table's move budget are spaced
+// out at the rate that the budget allows. The caller must hold mu.
 func (r *replacer) again(w waiting, t *catalog.Table, room time.Duration) {
 	w.due = time.Now().Add(min(firstReplacePause<<min(w.tries, 30), max(longestReplacePause, t.Rules.Budget.Cooldown/4)))
 	w.tries++
@@ -264,11 +265,11 @@ func (r *replacer) again(w waiting, t *catalog.Table, room time.Duration) {
 		}
 		r.room[t.ID] = w.due.Add(room)
 	}
-	w.due = w.due.Truncate(replaceTick).Add(replaceTick) // for batches, and not one by one
+	w.due = w.due.Truncate(replaceTick).Add(replaceTick) // round up, so that retries form batches
 	r.put(w)
 }
 
-// roomFor is how long it takes until a budget has room for an object of that size.
+// budgetInterval returns the time that a move budget needs to allow one object of the given size.
 func roomFor(b *catalog.Budget, bytes int64) (room time.Duration) {
 	if b.Moves > 0 {
 		room = time.Second / time.Duration(b.Moves)
@@ -279,8 +280,9 @@ func roomFor(b *catalog.Budget, bytes int64) (room time.Duration) {
 	return room
 }
 
-// replaceObjects reads objects, asks the policy of their table, and moves them. Where they live in groups, the first one
-// of each speaks for its group. results has what became of each entry of the directory that exists, as far as that is known.
+// relocateObjects reads objects, asks their table's placement policy, and moves them. With placement groups, the
+// first row of each group represents the group. The known outcome for each existing directory entry is stored in
+// results.
 func (x *Executor) replaceObjects(ctx context.Context, t *catalog.Table, ids []object.ID, results replacements) (err error) {
 	defer x.caught(&err)
 	e := &Execution{x: x, settings: &Settings{}}
@@ -298,8 +300,8 @@ func (x *Executor) replaceObjects(ctx context.Context, t *catalog.Table, ids []o
 	}
 	mv := newMover(s, results)
 	mv.copying = x.replacer.copying
-	// They need not be seen at one instant: where they live in one partition no snapshot is
-	// taken, which others would wait for.
+	// The objects need not be read at one instant. Reading one partition at a time avoids a snapshot, which would
+	// make other requests wait.
 	at := make(map[object.PartitionID][]object.ID)
 	for _, id := range ids {
 		l, _ := x.deps.Directory.Lookup(id)
@@ -316,8 +318,8 @@ func (x *Executor) replaceObjects(ctx context.Context, t *catalog.Table, ids []o
 	return mv.flushAll(ctx)
 }
 
-// replaces reports whether a statement sets columns of a table whose update makes its
-// policy be asked again.
+// triggersRelocation reports whether an update sets a column that requires asking the table's placement policy
+// again.
 func (x *Executor) replaces(t *catalog.Table, set []command.Assignment) bool {
 	if t.Placement.Static {
 		return false
@@ -326,15 +328,15 @@ func (x *Executor) replaces(t *catalog.Table, set []command.Assignment) bool {
 	return len(columns) > 0 && slices.ContainsFunc(set, func(a command.Assignment) bool { return slices.Contains(columns, a.Column) })
 }
 
-// Counters are what the executor has counted since it was made; Node is left to the
-// caller. replace_asked counts objects that a policy was asked about again because they
-// had changed, replace_moved those that were moved for that. replace_deferred is how
-// often there was no room for such a move (catalog.Budget), and replace_dropped counts
-// objects that stay where they are because the queue was full, the partition must not get
-// them, or their move has failed too often.
+// Counters returns the executor's counters since it was created. The caller fills in Node.
 //
-// transactions_locks_lost counts how often a transaction could not go on because its locks were
-// lost, with the leader that kept them as a rule.
+//   - replace_asked: updated objects that a placement policy was asked about again.
+//   - replace_moved: objects that were moved as a result.
+//   - replace_deferred: times that such a move was deferred by the move budget (catalog.Budget).
+//   - replace_dropped: objects that stayed in place because the queue was full, the destination rejected them, or
+//     their move failed too often.
+//   - transactions_locks_lost: transactions that failed because they lost their locks, usually through a leader
+//     change.
 func (x *Executor) Counters() []status.Counter {
 	r := x.replacer
 	return []status.Counter{
@@ -344,9 +346,8 @@ func (x *Executor) Counters() []status.Counter {
 	}
 }
 
-// Close ends what the executor does in the background, and waits for it: objects that
-// were to be placed anew stay where they are. Nothing may be started after it. It may be
-// called again.
+// Close stops the executor's background work and waits for it. Objects that are queued for relocation stay in
+// place. No statement may be started afterwards. Close is idempotent.
 func (x *Executor) Close() {
 	x.statistics.Close()
 	x.replacer.close()

@@ -13,29 +13,30 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// output are the rows that partitions return of a write. Behind the columns of RETURNING come others, in the
-// order of the fields that count them.
+// writeOutput collects the rows that partitions return from a write. The RETURNING columns are followed by internal
+// columns, in the order of the fields that count them.
 type output struct {
 	wanted bool
-	placed int // columns that the policy was asked by (updates.asPlaced)
-	key    int // those of the primary key: which objects were changed
-	told   int // for constraints
+	placed int // number of placement policy columns (see relocationCandidates.asPlaced)
+	key    int // number of primary key columns, which identify the changed objects
+	told   int // number of columns requested for constraints
 
 	rows  []returned
-	held  *memory.Hold // the execution's, for the rows
-	bytes int64        // of the rows, within a transaction
-	most  int          // elements of one row's arrays, which are held too
+	held  *memory.Hold // the execution's memory, which is charged for rows
+	bytes int64        // total size of rows; counted only in a transaction
+	most  int          // largest number of array elements in one row; also charged
 }
 
-// returned is a row of the output, with its place in the statement.
+// returnedRow is an encoded output row with its position in the statement.
 type returned struct {
 	rank int
 	row  []byte
 }
 
-// keep takes what a partition has changed and returned. Where each object gave a row, or the rows have their keys, the
-// places of these are known; otherwise the rows stay in the partition's order. Their memory is bounded within a
-// transaction. Outside, the statement has taken effect, and partitions bound what one returns.
+// collectOutput records the affected count and the rows that a partition returned. A row's position in the
+// statement is known if every object returned a row or the rows include their keys. Otherwise the rows stay in the
+// partition's order. The memory limit applies only in a transaction. Outside one, the statement has already taken
+// effect, and partitions limit the size of their results.
 func (w *writing) keep(ctx context.Context, g group, result *command.Result) error {
 	w.affected += result.Affected
 	o := &w.output
@@ -49,7 +50,7 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 		if exact {
 			rank = w.items[g.at[n]].rank
 		} else if o.key > 0 && len(left) > 0 {
-			id, _, _ := o.idOf(w.table, row) // who decodes the row for the client tells what is wrong with it
+			id, _, _ := o.idOf(w.table, row) // a decoding error is reported when the row is decoded for the client
 			for len(left) > 1 && w.items[left[0]].ID != id {
 				left = left[1:]
 			}
@@ -65,12 +66,12 @@ func (w *writing) keep(ctx context.Context, g group, result *command.Result) err
 		return nil
 	}
 	if o.bytes += size; o.bytes > w.x.cfg.TransactionBytes {
-		return errTooLarge("what RETURNING returns", w.x.cfg.TransactionBytes)
+		return errTooLarge("the result of RETURNING", w.x.cfg.TransactionBytes)
 	}
 	return o.held.Add(ctx, size+arrays)
 }
 
-// returning are the rows of RETURNING, of so many columns.
+// returning returns the RETURNING rows in statement order, cut to the given number of columns.
 func (o *output) returning(columns int) operator.Rows {
 	slices.SortStableFunc(o.rows, func(a, b returned) int { return a.rank - b.rank })
 	r := &encodedRows{width: columns + o.placed + o.key + o.told, rows: make([][]byte, len(o.rows))}
@@ -83,8 +84,8 @@ func (o *output) returning(columns int) operator.Rows {
 	return r
 }
 
-// release tells the oracle of ids that are given up by a delete: those that the
-// directory has an entry for. The oracle keeps what exists after all.
+// release notifies the oracle of deleted objects that have directory entries. The oracle keeps an entry if its
+// object exists after all.
 func (w *writing) release(g group, result *command.Result) {
 	if w.cmd.Kind != command.Delete || result.Affected == 0 || w.table.Grouped() {
 		return
@@ -107,18 +108,19 @@ func (w *writing) release(g group, result *command.Result) {
 	}
 }
 
-// updates are the objects that a write has updated, where the policy of their table is to be asked again.
+// relocationCandidates tracks the objects that a write has updated, if the table's placement policy must be asked
+// about them again.
 type updates struct {
-	// matter says that columns are set whose update makes the policy be asked again.
+	// enabled is true if the write sets a column that can trigger relocation.
 	matter bool
-	// ids are the objects; within a transaction its footprint has them.
+	// ids lists the updated objects. In a transaction they are tracked by the read/write set instead.
 	ids []object.ID
-	// asPlaced reports whether an object is as the policy was told just now, and where it wanted it. values are
-	// the columns output.placed. nil: none is.
+	// asPlaced reports whether an object still matches the placement that the policy has just chosen for it, and so
+	// needs no relocation. values holds the placement policy columns. It may be nil.
 	asPlaced func(id object.ID, values []datum.Datum) bool
 }
 
-// noteUpdates notes which objects a partition has updated.
+// noteUpdates records the objects that a partition has updated, for relocation.
 func (w *writing) noteUpdates(g group, result *command.Result) {
 	u := &w.updates
 	switch {
@@ -139,15 +141,16 @@ func (w *writing) noteUpdates(g group, result *command.Result) {
 	}
 }
 
-// idOf makes the id of an object from a row that has its key, and returns the columns before that.
+// idOf decodes an output row that includes the primary key. It returns the object id and the columns before the
+// key.
 func (o *output) idOf(t *catalog.Table, row []byte) (object.ID, []datum.Datum, error) {
 	values, err := datum.DecodeTuple(row, nil)
 	if err != nil {
-		return "", nil, internalError("a partition's row: %w", err)
+		return "", nil, internalError("invalid row from partition: %w", err)
 	}
 	n := len(values) - o.key - o.told
 	if n < 0 {
-		return "", nil, internalError("a partition's row is too short")
+		return "", nil, internalError("row from partition is too short")
 	}
 	id, err := plan.KeyOf(t, values[n:n+o.key])
 	return id, values[:n], err

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// changeRoles makes, changes and drops roles, as far as who wants it may.
+// changeRoles creates, alters and drops roles, after checking that the current role may do so.
 func (e *Execution) changeRoles(ctx context.Context, c *plan.ChangeRoles) error {
 	if e.settings.Actor != nil {
 		if err := e.catalog().MayChangeRoles(e.settings.Actor().Role, &c.Change); err != nil {
@@ -30,7 +30,7 @@ func (e *Execution) changeRoles(ctx context.Context, c *plan.ChangeRoles) error 
 	return e.tell(c.Notices)
 }
 
-// grant gives or takes privileges.
+// grant executes GRANT and REVOKE.
 func (e *Execution) grant(ctx context.Context, g *plan.Grant) error {
 	if len(g.Change.Set) > 0 {
 		if err := e.changed(ctx, e.schema().ChangeEntries(ctx, g.Change)); err != nil {

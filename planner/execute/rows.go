@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// encodedRows is a stream of rows as partitions send them.
+// encodedRows decodes a list of rows in the encoding that partitions send.
 type encodedRows struct {
 	rows  [][]byte
 	width int
@@ -25,8 +25,7 @@ func (r *encodedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 
 func (r *encodedRows) Close() { r.rows = nil }
 
-// decodeRow decodes a row that a partition sent into the room of the last one. In place, its texts are part of what
-// was sent.
+// decodeRow decodes a row from a partition, reusing the buffer room. If inPlace is true, text values alias b.
 func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inPlace bool) ([]datum.Datum, error) {
 	decode := datum.DecodeTupleLong
 	if inPlace {
@@ -34,10 +33,10 @@ func decodeRow(ctx context.Context, b []byte, room []datum.Datum, width int, inP
 	}
 	row, err := decode(ctx, b, room[:0])
 	if err != nil {
-		return row, interrupted(ctx, internalError("a partition's row: %w", err))
+		return row, interrupted(ctx, internalError("invalid row from partition: %w", err))
 	}
 	if len(row) != width {
-		return row, internalError("a partition's row has %d columns, not %d", len(row), width)
+		return row, internalError("row from partition has %d columns, expected %d", len(row), width)
 	}
 	return row, nil
 }

@@ -15,17 +15,19 @@ import (
 )
 
 const (
-	// sampleRows is about how many rows a sample has, in runs of sampleRun. A table of fewer is read whole.
+	// sampleRows is the approximate size of a sample, which is read in runs of sampleRun consecutive rows. A
+	// smaller table is read completely.
 	sampleRows = 12_000
 	sampleRun  = 40
-	// sampleBytes bounds what is read for a sample.
+	// sampleBytes limits the bytes read for a sample.
 	sampleBytes = 16 << 20
-	// sampleStaleness lets any replica answer where nobody waits for the sample, from a state of the last minute.
+	// sampleStaleness, in milliseconds, lets any replica serve a background sample from a state that is up to a
+	// minute old.
 	sampleStaleness = 60_000
 )
 
-// Analyze samples a table as it is now, and returns how many rows it has. The sizes that partitions tell do not have yet
-// what a large statement has written whose client was answered just now.
+// Analyze samples the current state of a table and returns its row count. It counts the rows itself, because
+// reported partition sizes may omit a large write that was just acknowledged.
 func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, err error) {
 	if rows, err = x.countRows(ctx, t); err != nil {
 		return 0, interrupted(ctx, err)
@@ -33,10 +35,10 @@ func (x *Executor) Analyze(ctx context.Context, t *catalog.Table) (rows int64, e
 	return rows, x.statistics.Refresh(ctx, t, float64(rows), false)
 }
 
-// Statistics are what this node knows of the values in tables.
+// Statistics returns this node's cache of table statistics.
 func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
 
-// statisticsOf samples a table: a statistics.Sampler.
+// statisticsOf samples a table and computes its statistics. It is a statistics.Sampler.
 func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows float64, stale bool) (_ *statistics.Table, err error) {
 	defer x.caught(&err)
 	staleness := int64(0)
@@ -50,18 +52,18 @@ func (x *Executor) statisticsOf(ctx context.Context, t *catalog.Table, rows floa
 	return statistics.Of(sample, rows, len(t.Columns), func() error { return context.Cause(ctx) })
 }
 
-// sampling reads some rows of a table, from all partitions.
+// tableSampler reads a sample of a table's rows from all partitions.
 type sampling struct {
 	x       *Executor
 	table   *catalog.Table
 	program []byte
-	// staleness is that of command.Read.
+	// staleness is the MaxStaleness of each command.Read.
 	staleness int64
 	bytes     int
 }
 
-// sample reads runs of rows from places that are spread evenly over the keys in each partition. What it costs does not
-// grow with the table.
+// sample reads runs of rows, starting at keys that are spread evenly over each partition's key range. Its cost does
+// not grow with the table.
 func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64) (statistics.Sample, error) {
 	var p command.Program
 	for i := range t.Columns {
@@ -80,7 +82,7 @@ func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64
 		if err != nil {
 			return out, err
 		}
-		for n, run := range runs { // partitions have begun at about the same keys: together their rows are one run
+		for n, run := range runs { // run n starts at about the same key in every partition, so merge them
 			if n == len(out.Runs) {
 				out.Runs = append(out.Runs, nil)
 			}
@@ -91,7 +93,6 @@ func (x *Executor) sample(ctx context.Context, t *catalog.Table, staleness int64
 	return out, nil
 }
 
-// countRows counts the rows of a table.
 func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64, err error) {
 	count, err := expr.NewAggregate("count", true, nil, nil, false, nil)
 	if err != nil {
@@ -124,7 +125,7 @@ func (x *Executor) countRows(ctx context.Context, t *catalog.Table) (rows int64,
 	return rows, nil
 }
 
-// partition reads the share of one partition; whole says that it has no other rows.
+// partition samples about share rows from one partition. whole is true if these are all of its rows.
 func (s *sampling) partition(ctx context.Context, p object.PartitionID, share int) (runs [][][]datum.Datum, whole bool, err error) {
 	all := command.TableSpan(s.table.ID)
 	first, ended, err := s.run(ctx, p, all, share, false)
@@ -139,7 +140,7 @@ func (s *sampling) partition(ctx context.Context, p object.PartitionID, share in
 	if err != nil {
 		return nil, false, err
 	}
-	var unread object.ID // where keys have gaps a run goes on behind the last: rows that are read twice would look frequent
+	var unread object.ID // runs must not overlap, or rows read twice would look frequent
 	for _, from := range places {
 		if s.bytes > sampleBytes {
 			break
@@ -160,7 +161,8 @@ func (s *sampling) partition(ctx context.Context, p object.PartitionID, share in
 	return runs, false, nil
 }
 
-// run reads rows from the beginning of a span on, or from its end; ended says that there are no more.
+// run reads rows from the start of a span, or from its end if reverse is true. ended is true if the span has no
+// more rows.
 func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.Span, most int, reverse bool) (rows [][]datum.Datum, ended bool, err error) {
 	chunk, err := s.x.read(ctx, nil, p, s.table, &command.Read{
 		Table: s.table.ID, Schema: s.table.Version, Spans: []command.Span{span}, Reverse: reverse,
@@ -189,7 +191,7 @@ func (s *sampling) run(ctx context.Context, p object.PartitionID, span command.S
 	return rows, len(rows) < most && chunk.Cursor.IsZero(), nil
 }
 
-// places are keys between those of two rows, at equal distances in the first column of the key that differs.
+// startKeys returns count keys between two rows, evenly spaced in the first key column in which the rows differ.
 func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, error) {
 	for n, c := range s.table.PrimaryKey {
 		a, b := first[c], last[c]
@@ -199,7 +201,7 @@ func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, er
 		if a.Int() == b.Int() {
 			continue
 		}
-		short := *s.table // its key ends with this column
+		short := *s.table // a copy of the table whose key ends at this column
 		short.PrimaryKey = s.table.PrimaryKey[:n+1]
 		part := &sampling{table: &short}
 		row := slices.Clone(first)
@@ -216,7 +218,8 @@ func (s *sampling) places(first, last []datum.Datum, count int) ([]object.ID, er
 	return s.placesByBytes(first, last, count)
 }
 
-// placesByBytes is places as far as the first bytes of the keys that differ tell.
+// startKeysByBytes is the fallback of startKeys for non-integer keys. It interpolates the first eight bytes after
+// the common prefix of the encoded keys.
 func (s *sampling) placesByBytes(first, last []datum.Datum, count int) ([]object.ID, error) {
 	from, err := s.key(first)
 	if err != nil {

@@ -15,77 +15,76 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 )
 
-// fetched is a chunk of one stream.
+// fetchResult is the result of fetching one chunk of a partitionStream.
 type fetched struct {
 	s     *stream
 	chunk *command.Chunk
 	err   error
 }
 
-// stream is one partition's share of a scan. At most one chunk is being fetched
-// while another is given out.
+// partitionStream is the part of a scan that reads one partition. At most one chunk is prefetched while another is
+// being returned.
 type stream struct {
 	part    object.PartitionID
 	read    command.Read
-	cursor  command.Cursor // of the next chunk; belongs to who fetches
+	cursor  command.Cursor // cursor for the next chunk; owned by the fetching goroutine
 	arrived chan fetched
-	flying  bool // a chunk is being fetched, or waits in arrived
+	flying  bool // a chunk is being fetched or is waiting in arrived
 	chunk   *command.Chunk
 	at      int
-	size    int64            // of chunk
-	large   memory.Hold      // by a large chunk that waits in arrived; belongs to who fetches
-	told    bool             // the transaction was, by the first chunk
-	noted   *footprint.Range // what the transaction knows of it
+	size    int64            // memory size of chunk
+	large   memory.Hold      // memory of an oversized prefetched chunk; owned by the fetching goroutine
+	told    bool             // the first chunk's change report was passed to the transaction
+	noted   *footprint.Range // the range read so far, for the transaction's read set
 }
 
-// scanRows reads key ranges from several partitions in parallel, all at one
-// instant: from a snapshot, which is let go when the last partition has begun. Rows
-// come as chunks arrive, or merged by order.
+// scanRows reads key ranges from several partitions in parallel, all from one snapshot. The snapshot is released
+// once the last partition has started. Rows are returned as chunks arrive, or merged in the given order.
 type scanRows struct {
 	x       *Executor
 	run     *operator.Runtime
 	f       *facts
-	tx      *Transaction // nil: none
+	tx      *Transaction // nil outside a transaction
 	table   *catalog.Table
 	width   int
 	streams []*stream
-	order   []command.Order // nil: as they come
-	// draft says that the transaction is not told what was read until adopt is called.
+	order   []command.Order // merge order; nil to return rows as they arrive
+	// provisional keeps the scan's reads out of the transaction's read set until addToReadSet is called.
 	draft   bool
-	drafts  *[]draftRead // where it is noted meanwhile; may be nil
+	drafts  *[]draftRead // collects the provisional reads; may be nil
 	inPlace bool         // see DecodeInPlace
-	// tellsPartition adds a column to each row: the partition that it comes from.
+	// addsPartition appends a column with the source partition to each row.
 	tellsPartition bool
-	// home, where all objects may have one, finds it for the only stream; everywhere makes the
-	// streams of all partitions.
+	// home and useAllPartitions are set if the objects may share a home partition. home finds that partition for
+	// the single stream, and useAllPartitions replaces the stream with one per partition.
 	home       func(context.Context) (at object.PartitionID, nowhere bool)
 	everywhere func() error
-	// short is the plan's hint; nil: none.
+	// short is the plan's hint that the previous scan was short. It may be nil.
 	short   *atomic.Bool
-	scanned atomic.Int64 // objects that partitions have looked at
+	scanned atomic.Int64 // number of objects that partitions have examined
 
 	begun  bool
-	life   context.Context // of the fetches: from the first row to close
+	life   context.Context // context of background fetches, from the first row until Close
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
 	slots  chan struct{}
-	shared chan fetched // where the order does not matter
+	shared chan fetched // receives the chunks of all streams if order is nil
 	flying int
-	pinned Snapshot     // nil: the newest state of the only partition, or stale ones
-	kept   bool         // pinned is the transaction's
-	unread atomic.Int32 // streams that have not read from it
-	reads  uint64       // the transaction's, as far as they are of the scan or before it
-	behind bool         // what the transaction has read is not known to have been so at the scan's instant
-	now    *stream      // whose chunk is given out
+	pinned Snapshot     // nil for the latest state of a single partition, and for stale reads
+	kept   bool         // true if pinned is the transaction's snapshot
+	unread atomic.Int32 // number of streams that have not yet read from pinned
+	reads  uint64       // the transaction's read counter after this scan's latest read
+	behind bool         // the transaction's other reads may not be valid at the scan's instant
+	now    *stream      // the stream whose chunk is being returned
 	row    []datum.Datum
-	merged operator.Rows // in order; nil: not begun
-	held   *memory.Hold  // the execution's
-	size   int64         // of what is held of it
+	merged operator.Rows // merges the streams in order; nil until first used
+	held   *memory.Hold  // the execution's memory
+	size   int64         // bytes that this scan has charged to held
 
-	fetchers *memory.Account // holds nothing: who fetches opens one beside it
+	fetchers *memory.Account // always empty; fetching goroutines open their own accounts from it
 }
 
-// scan makes the stream of a read of key ranges from the given partitions.
+// scan returns a scan of key ranges in the given partitions.
 func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order []command.Order, parts []object.PartitionID) *scanRows {
 	r := &scanRows{x: e.x, run: &e.run, f: e.facts, tx: e.tx, table: t, width: width, order: order, held: &e.held}
 	for _, p := range parts {
@@ -96,18 +95,17 @@ func (e *Execution) scan(t *catalog.Table, read command.Read, width int, order [
 	return r
 }
 
-// from has the scan read a snapshot that its statement, or its transaction, has taken; nil: one
-// of its own.
+// useSnapshot makes the scan read a snapshot of its statement or transaction. If s is nil, the scan takes its own.
 func (r *scanRows) from(s *KeptSnapshot) {
 	if s != nil {
 		r.pinned, r.kept = s, !s.single
 		if r.kept {
-			r.tx = nil // it neither notes nor has written anything
+			r.tx = nil // a snapshot transaction records no reads and has no writes
 		}
 	}
 }
 
-// begin fixes the state that is read, and starts to fetch from all partitions.
+// begin pins the state to read and starts fetching from all partitions.
 func (r *scanRows) begin(ctx context.Context) error {
 	r.begun = true
 	if len(r.streams) == 0 {
@@ -129,7 +127,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 		}
 		r.unread.Store(int32(len(parts)))
 	}
-	if len(parts) > 1 { // chunks that are fetched ahead
+	if len(parts) > 1 { // reserve memory for prefetched chunks
 		if err := r.hold(ctx, int64(len(parts)*r.x.cfg.ChunkBytes)); err != nil {
 			return err
 		}
@@ -150,7 +148,7 @@ func (r *scanRows) begin(ctx context.Context) error {
 			}
 		}
 	}
-	if len(r.streams) == 1 { // fetched when it is wanted
+	if len(r.streams) == 1 { // a single stream is fetched on demand
 		if r.tx == nil {
 			return nil
 		}
@@ -173,10 +171,11 @@ func (r *scanRows) begin(ctx context.Context) error {
 	return r.finishBegin(ctx, parts)
 }
 
-// shortScan bounds the objects that are looked at in less time than other goroutines need to begin.
+// shortScan is the number of objects that can be scanned in less time than it takes to start other goroutines.
 const shortScan = 512
 
-// fetchAll gets the first chunk of all streams, in parallel unless that is done at once.
+// fetchAll fetches the first chunk of every stream. It fetches in parallel, except for short scans of local
+// partitions.
 func (r *scanRows) fetchAll(ctx context.Context) {
 	last := len(r.streams) - 1
 	for _, s := range r.streams[:last] {
@@ -186,12 +185,11 @@ func (r *scanRows) fetchAll(ctx context.Context) {
 			r.fetch(s)
 		}
 	}
-	r.fetchHere(ctx, r.streams[last]) // all are waited for
+	r.fetchHere(ctx, r.streams[last]) // the caller would only wait otherwise
 }
 
-// gather waits until all partitions have begun to answer. Before that no row is given
-// out, so that the statement can be started again where one cannot answer: where its
-// pinned state is gone, or older than the table's descriptor.
+// gather waits for the first chunk of every partition. No row is returned before that, so the statement can be
+// restarted if a partition's pinned state is gone or is older than the table's descriptor.
 func (r *scanRows) gather(ctx context.Context) error {
 	all := make([]fetched, 0, len(r.streams))
 	for _, s := range r.streams {
@@ -213,13 +211,13 @@ func (r *scanRows) gather(ctx context.Context) error {
 	for _, got := range all {
 		r.tell(got.s, got.chunk)
 	}
-	for _, got := range all { // an error counts only where nothing has changed
+	for _, got := range all { // an error counts only if earlier reads are still valid
 		if got.chunk.Err != nil {
 			return r.note(ctx, got.s, got.chunk)
 		}
 	}
 	for _, got := range all {
-		got.s.arrived <- got // there is room: each stream has one chunk under way
+		got.s.arrived <- got // cannot block: each stream has only one chunk in flight
 	}
 	if short := r.scanned.Load() <= shortScan; r.short != nil && r.short.Load() != short {
 		r.short.Store(short)
@@ -227,7 +225,7 @@ func (r *scanRows) gather(ctx context.Context) error {
 	return nil
 }
 
-// fetch gets a stream's next chunk in the background. The channel has room.
+// fetch fetches a stream's next chunk in the background. The stream's channel must have space for the result.
 func (r *scanRows) fetch(s *stream) {
 	r.wait.Add(1)
 	s.flying = true
@@ -239,7 +237,7 @@ func (r *scanRows) fetch(s *stream) {
 	}()
 }
 
-// fetchHere is fetch by the caller's own goroutine.
+// fetchInline is like fetch, but runs on the caller's goroutine.
 func (r *scanRows) fetchHere(ctx context.Context, s *stream) {
 	s.flying = true
 	r.flying++
@@ -261,7 +259,7 @@ func (r *scanRows) get(ctx context.Context, s *stream) {
 	s.arrived <- fetched{s, chunk, err}
 }
 
-// holdLarge takes the memory of a chunk that waits, where large rows make it more than the scan has taken for it.
+// holdLarge charges the memory of a prefetched chunk if large rows make it exceed the scan's reservation.
 func (r *scanRows) holdLarge(ctx context.Context, s *stream, chunk *command.Chunk) error {
 	size := chunkBytes(chunk)
 	if size <= max(2*int64(r.x.cfg.ChunkBytes), memory.SmallBytes) {
@@ -271,7 +269,7 @@ func (r *scanRows) holdLarge(ctx context.Context, s *stream, chunk *command.Chun
 	return s.large.Add(ctx, size)
 }
 
-// release gives back what holdLarge has taken.
+// release releases the memory that holdLarge charged.
 func (s *stream) release() {
 	s.large.Release()
 	s.large.Account.Close()
@@ -283,7 +281,7 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 	if s.cursor.IsZero() {
 		chunk, err = r.x.read(ctx, r.pinned, s.part, r.table, &s.read, r.f)
 		if r.pinned != nil && r.unread.Add(-1) == 0 {
-			r.pinned.Close() // cursors stay
+			r.pinned.Close() // open cursors remain valid
 		}
 	} else {
 		if chunk, err = r.x.deps.Partitions.Next(ctx, s.part, s.cursor); err == nil {
@@ -294,7 +292,7 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 	case err != nil && r.kept:
 		return nil, r.lostSnapshot(ctx, s.part, err)
 	case errors.Is(err, errPinned):
-		return nil, restarts(errImpatient("it has not had the table's descriptor"))
+		return nil, restarts(errImpatient("it has not received the table's descriptor"))
 	case err != nil:
 		return nil, lost(ctx, err)
 	}
@@ -303,7 +301,7 @@ func (r *scanRows) chunk(ctx context.Context, s *stream) (chunk *command.Chunk, 
 	return chunk, nil
 }
 
-// receive waits for a chunk of s, or of any stream where s is nil.
+// receive waits for a chunk of s, or of any stream if s is nil.
 func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 	from := r.shared
 	if s != nil {
@@ -324,7 +322,7 @@ func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 			return nil, err
 		}
 		if !got.s.cursor.IsZero() {
-			r.fetch(got.s) // the next one while this one is given out
+			r.fetch(got.s) // prefetch the next chunk while this one is returned
 		}
 		return got.s, nil
 	case <-ctx.Done():
@@ -332,7 +330,7 @@ func (r *scanRows) receive(ctx context.Context, s *stream) (*stream, error) {
 	}
 }
 
-// show has a stream's rows come from a chunk, in place of the last one.
+// setChunk replaces a stream's current chunk and adjusts the charged memory.
 func (r *scanRows) show(ctx context.Context, s *stream, chunk *command.Chunk) error {
 	size := chunkBytes(chunk)
 	err := r.hold(ctx, size-s.size)
@@ -350,10 +348,11 @@ func (r *scanRows) hold(ctx context.Context, bytes int64) error {
 	return err
 }
 
-// chunkBytes is what the rows of a chunk take.
+// chunkBytes returns the memory size of a chunk's rows.
 func chunkBytes(c *command.Chunk) int64 { return rowsBytes(c.Rows) }
 
-// rowsBytes is what encoded rows take, and the arrays of one of them when it is decoded.
+// rowsBytes returns the memory size of encoded rows, plus the memory needed to decode the arrays of the largest
+// one.
 func rowsBytes(rows [][]byte) int64 {
 	n, elements := int64(0), 0
 	for _, row := range rows {
@@ -362,7 +361,8 @@ func rowsBytes(rows [][]byte) int64 {
 	return n + int64(elements)*datum.SlotBytes
 }
 
-// advance gives a stream that has no chunk its next one; false at its end.
+// advance ensures that a stream has an unread row, fetching chunks as needed. It returns false at the end of the
+// stream.
 func (r *scanRows) advance(ctx context.Context, s *stream) (bool, error) {
 	for {
 		if s.chunk != nil && s.at < len(s.chunk.Rows) {
@@ -375,7 +375,7 @@ func (r *scanRows) advance(ctx context.Context, s *stream) (bool, error) {
 			}
 		case s.chunk != nil && s.cursor.IsZero():
 			return false, nil
-		default: // the only stream
+		default: // this is the scan's only stream
 			chunk, err := r.chunk(ctx, s)
 			if err == nil {
 				err = r.note(ctx, s, chunk)
@@ -430,14 +430,14 @@ func (r *scanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // DecodeInPlace implements operator.Encoded.
 func (r *scanRows) DecodeInPlace() { r.inPlace = true }
 
-// take decodes the next row of the stream whose turn it is.
+// take decodes the next row of the current stream.
 func (r *scanRows) take(ctx context.Context) ([]datum.Datum, bool, error) {
 	var err error
 	r.row, err = r.decode(ctx, r.now, r.row)
 	return r.row, err == nil, err
 }
 
-// decode decodes the next row of a stream into room.
+// decode decodes the next row of a stream, reusing the buffer room.
 func (r *scanRows) decode(ctx context.Context, s *stream, room []datum.Datum) ([]datum.Datum, error) {
 	row, err := decodeRow(ctx, s.chunk.Rows[s.at], room, r.width, r.inPlace)
 	s.at++
@@ -447,7 +447,7 @@ func (r *scanRows) decode(ctx context.Context, s *stream, room []datum.Datum) ([
 	return row, err
 }
 
-// streamRows are the rows of one of the streams that are merged.
+// streamRows adapts one partitionStream as an input of an ordered merge.
 type streamRows struct {
 	scan   *scanRows
 	stream *stream
@@ -468,7 +468,7 @@ func (r *streamRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 // Close implements operator.Rows.
 func (r *streamRows) Close() {}
 
-// close ends the fetches, waits for them, and closes the cursors that are open.
+// Close cancels the fetches, waits for them, and closes the open cursors.
 func (r *scanRows) Close() {
 	if r.cancel != nil {
 		r.cancel()
@@ -485,5 +485,5 @@ func (r *scanRows) Close() {
 		}
 	}
 	r.streams, r.flying, r.now, r.begun = nil, 0, nil, true
-	_ = r.hold(context.Background(), -r.size) // what is given back is not refused
+	_ = r.hold(context.Background(), -r.size) // releasing memory cannot fail
 }

@@ -8,16 +8,19 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 )
 
-// A scan tells its transaction which ranges it has read, and what partitions say of earlier reads.
+// This file adds the ranges that a scan reads to the transaction's read set, and passes on the partitions' reports
+// about earlier reads.
 
-// finishBegin is called when all partitions have begun to answer. Chunks that are not noted yet are of the scan's instant, too.
+// finishBegin validates the transaction's reads once all partitions have sent their first chunk. Chunks that are
+// recorded later belong to the same instant.
 func (r *scanRows) finishBegin(ctx context.Context, parts []object.PartitionID) error {
 	later, err := r.tx.findMoment(ctx, r.f, parts)
 	r.behind = r.behind || later
 	return err
 }
 
-// tell tells the transaction what a stream's first chunk says of what was read before.
+// reportChanges passes the change report in a stream's first chunk to the transaction, which uses it to validate
+// earlier reads.
 func (r *scanRows) tell(s *stream, chunk *command.Chunk) {
 	if r.tx != nil && !s.told {
 		s.told = true
@@ -25,8 +28,8 @@ func (r *scanRows) tell(s *stream, chunk *command.Chunk) {
 	}
 }
 
-// note tells the transaction what a chunk is of. A chunk that says why the statement fails
-// is an error, once it is known that this is of one state with all that was read.
+// note adds a chunk's range to the read set. If the chunk carries a statement error, note returns it after
+// validating that the chunk is consistent with all earlier reads.
 func (r *scanRows) note(ctx context.Context, s *stream, chunk *command.Chunk) error {
 	if err := r.noteChunk(ctx, s, chunk); err != nil || chunk.Err == nil {
 		return err
@@ -45,11 +48,11 @@ func (r *scanRows) noteChunk(ctx context.Context, s *stream, chunk *command.Chun
 		return r.tx.conflict(chunk.Conflict)
 	case chunk.Refusal != nil && chunk.Refusal.Reason == command.Apart:
 		return errApart
-	case chunk.Refusal != nil: // of what is checked
+	case chunk.Refusal != nil: // the rejection concerns objects that are being validated
 		if r.tx != nil {
 			r.tx.learn(chunk.Refusal.Objects)
 		}
-		return restarts(errImpatient("it waits for an object"))
+		return restarts(errImpatient("it is waiting for an object"))
 	case r.tx == nil || !s.read.View.Track:
 		return nil
 	}
@@ -79,7 +82,7 @@ func (r *scanRows) noteChunk(ctx context.Context, s *stream, chunk *command.Chun
 	return r.tx.keep(ctx)
 }
 
-// rangeOf is what a stream has read when it has come to a chunk.
+// rangeOf returns the range that a stream has read up to and including chunk.
 func (r *scanRows) rangeOf(s *stream, chunk *command.Chunk) *footprint.Range {
 	lookup := s.read.Lookup
 	if len(chunk.Looked) > 0 {
@@ -91,7 +94,8 @@ func (r *scanRows) rangeOf(s *stream, chunk *command.Chunk) *footprint.Range {
 	}}
 }
 
-// adopt tells the transaction what a draft has read so far. last says that it has read nothing else since the draft began.
+// addToReadSet adds the ranges that a provisional scan has read so far to the read set, and validates them. last is
+// true if the transaction has read nothing else since the scan began.
 func (r *scanRows) adopt(ctx context.Context, last bool) error {
 	var parts []object.PartitionID
 	for _, s := range r.streams {
@@ -108,8 +112,8 @@ func (r *scanRows) adopt(ctx context.Context, last bool) error {
 	return r.tx.finishRead(ctx, r.f, parts)
 }
 
-// readSpans is the part of spans that a read has come through: up to a key that
-// it has not looked at, or where that is empty all of them.
+// readSpans returns the part of spans that a read has covered. upto is the first key that was not examined, or
+// empty if the read is complete.
 func readSpans(spans []command.Span, upto object.ID, reverse bool) []command.Span {
 	if upto == "" {
 		return spans

@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// schemaError is the error of a schema change: one that was made from a
-// descriptor that is not current any more is planned anew.
+// schemaError converts the error of a schema change. A change that was based on an outdated descriptor gives
+// ErrReplan.
 func schemaError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
@@ -47,9 +47,9 @@ func (e *Execution) createTable(ctx context.Context, c *plan.CreateTable) error 
 	return e.tell(c.Notices)
 }
 
-// exclusiveWithParents is exclusive of a table, nil where it is new, and of those that the new foreign keys of its wanted descriptor refer
-// to: they change, too. The error is ErrReplan where one of these is not what the keys were planned against, or a label of an enum
-// that the descriptor may have is gone.
+// lockWithParents calls lockTablesExclusive for t (nil for a new table) and for the tables that new foreign keys in
+// wanted reference, because their descriptors also change. It returns ErrReplan if a referenced table has changed
+// since planning, or if an enum label that the descriptor may contain no longer exists.
 func (e *Execution) exclusiveWithParents(ctx context.Context, wanted, t *catalog.Table) (release func(), err error) {
 	var parents []*catalog.Table
 	for _, p := range e.plan.Tables {
@@ -83,7 +83,7 @@ func (e *Execution) tablesOf(refs []catalog.TableRef) []*catalog.Table {
 	return list
 }
 
-// alter replaces a descriptor.
+// alter replaces a table's descriptor.
 func (e *Execution) alter(ctx context.Context, change catalog.Change) (*catalog.Table, error) {
 	release, err := e.exclusiveWithParents(ctx, change.Table, e.catalog().Tables[change.Base.ID])
 	if err != nil {
@@ -92,7 +92,7 @@ func (e *Execution) alter(ctx context.Context, change catalog.Change) (*catalog.
 	defer release()
 	asking := ctx
 	if e.tx == nil && (builds(change.Table) || slices.ContainsFunc(change.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 })) {
-		var stop context.CancelFunc // only who hears what was made can take it back
+		var stop context.CancelFunc // wait for the answer even if canceled, so that the change can be rolled back
 		asking, stop = outlasting(ctx, answerGrace)
 		defer stop()
 	}
@@ -139,7 +139,7 @@ func (e *Execution) drop(ctx context.Context, d *plan.Drop) error {
 	return e.tell(d.Notices)
 }
 
-// tell tells the client what a schema change has to say when it is done.
+// sendNotices sends the notices of a completed schema change to the client. It always returns nil.
 func (e *Execution) tell(notices []plan.Notice) error {
 	for _, n := range notices {
 		e.settings.notice(n)
@@ -202,7 +202,8 @@ func (e *Execution) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 	return e.tell(c.Notices)
 }
 
-// relabel gives a value of an enum another label. The enum comes first: from then on the draft fails for what others make that may have the old one.
+// relabel renames an enum value. The enum is changed first. From then on, the catalog transaction fails if another
+// session creates a definition that may contain the old label.
 func (e *Execution) relabel(ctx context.Context, enum catalog.DefinitionChange, r *plan.Relabelled) error {
 	draft := e.schema()
 	if e.catalog().Version != r.Catalog {
@@ -233,7 +234,7 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 		return err
 	}
 	if t := e.catalog().Tables[a.Spec.Base.ID]; a.None && len(a.Validate) > 0 {
-		if t == nil { // it was dropped, or emptied, since the plan was made
+		if t == nil { // the table was dropped or truncated after planning
 			return ErrReplan
 		}
 		if err := e.build(ctx, a, t); err != nil {
@@ -261,12 +262,13 @@ func (e *Execution) alterTable(ctx context.Context, a *plan.AlterTable) error {
 	return e.changeDefinitions(ctx, &plan.ChangeDefinitions{Change: a.Definitions, Notices: a.Notices})
 }
 
-// waivesChecks reports whether rows are written anew that may break a condition which is NOT VALID.
+// waivesChecks reports whether a table rewrite may write rows that violate a NOT VALID check constraint.
 func waivesChecks(a *plan.AlterTable) bool {
 	return a.Refill != nil && slices.ContainsFunc(a.Spec.Table.Checks, func(c catalog.Check) bool { return c.NotValid })
 }
 
-// whileRefilled is the change of a table in which such conditions are true. completeTable brings them back.
+// changeDuringRewrite returns the table change with its NOT VALID check constraints replaced by true, if the table
+// is rewritten. completeTable restores them.
 func whileRefilled(a *plan.AlterTable) catalog.Change {
 	change := a.Spec
 	if waivesChecks(a) {
@@ -281,14 +283,14 @@ func whileRefilled(a *plan.AlterTable) catalog.Change {
 	return change
 }
 
-// completeTable does with the rows of a table what its new descriptor wants.
+// completeTable rewrites, validates and indexes a table's rows as its new descriptor requires.
 func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
 	if a.Refill != nil {
 		if err := e.refill(ctx, a, t); err != nil {
 			return err
 		}
 	}
-	if e.tx != nil && !a.Spec.Rekeyed { // rows that were inserted anew were tested then
+	if e.tx != nil && !a.Spec.Rekeyed { // reinserted rows were checked on insertion
 		list, err := command.Violations(t, &a.Spec)
 		if err != nil {
 			return err
@@ -314,7 +316,7 @@ func (e *Execution) completeTable(ctx context.Context, a *plan.AlterTable, t *ca
 	return e.recheck(ctx, e.catalog().TableByOID(t.OID), a.Recheck)
 }
 
-// recheck sees to it that all rows still have their parents, by some foreign keys from or to a table that the transaction has for itself.
+// recheck validates all rows against the given foreign keys from or to t. The transaction must hold t exclusively.
 func (e *Execution) recheck(ctx context.Context, t *catalog.Table, keys []object.OID) error {
 	list := slices.DeleteFunc(e.catalog().Referrers(t), func(r catalog.Referrer) bool { return r.Table.OID == t.OID })
 	for i := range t.ForeignKeys {
@@ -337,8 +339,8 @@ func (e *Execution) recheck(ctx context.Context, t *catalog.Table, keys []object
 	return nil
 }
 
-// refill gives all rows new values of some columns. What indexes and foreign keys make of them is seen to
-// when these are built.
+// rewriteTable computes new values of some columns for all rows. Indexes and foreign keys are not maintained here,
+// because they are built afterwards.
 func (e *Execution) refill(ctx context.Context, a *plan.AlterTable, t *catalog.Table) error {
 	p, err := a.Refill(ctx, t, e.tx.own(a.Spec.Base.ID))
 	if err != nil {
@@ -355,7 +357,7 @@ func (e *Execution) refill(ctx context.Context, a *plan.AlterTable, t *catalog.T
 	}
 	sub.prepare()
 	err = sub.begin(ctx)
-	switch refusal := pgerror.As(err); { // the client has inserted nothing
+	switch refusal := pgerror.As(err); { // report these as ALTER TABLE errors, not as INSERT errors
 	case duplicates(err):
 		return errDuplicated(refusal)
 	case refusal != nil && refusal.Code == pgerror.NotNullViolation && refusal.Column != "":

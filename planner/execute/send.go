@@ -11,39 +11,39 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// remedy deals with a refusal that has nothing to do with where objects live. A
-// nil error means to send again.
+// handleRejection handles a rejection that is unrelated to the location of objects. A nil error means that the
+// request should be sent again.
 func (x *Executor) remedy(ctx context.Context, p object.PartitionID, t *catalog.Table, r *command.Refusal, w *waiter) error {
 	switch r.Reason {
 	case command.SchemaOld:
 		return ErrReplan
 	case command.SchemaNew:
 		if r.Schema == t.Version {
-			return internalError("partition %d refuses version %d of table %q as unknown, and has it", p, t.Version, t.Name)
+			return internalError("partition %d rejected version %d of table %q as unknown although it has that version", p, t.Version, t.Name)
 		}
 		if err := x.install(ctx, p, t); err != nil {
 			return err
 		}
-		w.wanted = true // at once the first time would do, but it must not spin
-		return w.pause(ctx, "it has not had the table's descriptor")
+		w.wanted = true // the first retry needs no pause, but the loop must not spin
+		return w.pause(ctx, "it has not received the table's descriptor")
 	case command.Expired:
 		return errExpired()
 	case command.Locked, command.RowLocked, command.Aborted, command.Withdrawn, command.Outdated:
 		w.wanted = true
-		return w.pause(ctx, "another transaction is in its way")
+		return w.pause(ctx, "it is blocked by another transaction")
 	case command.Busy, command.Awaited:
 		w.wanted = true
 		return w.pause(ctx, "it is busy")
 	}
-	return internalError("partition %d refuses for reason %d", p, r.Reason)
+	return internalError("partition %d rejected the request with unexpected reason %d", p, r.Reason)
 }
 
-// install gives a partition a table's descriptor. Where that has no answer, the statement
-// has had no effect all the same.
+// installDescriptor sends a table's descriptor to a partition. Even if the outcome is unknown, the statement itself
+// has had no effect.
 func (x *Executor) install(ctx context.Context, p object.PartitionID, t *catalog.Table) error {
 	_, err := x.deps.Partitions.Execute(ctx, p, &command.InstallTable{Table: t})
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.StatementCompletionUnknown && ctx.Err() == nil {
-		return restarts(errImpatient("it has not had the table's descriptor"))
+		return restarts(errImpatient("it has not received the table's descriptor"))
 	}
 	if err != nil {
 		return lost(ctx, err)
@@ -51,21 +51,22 @@ func (x *Executor) install(ctx context.Context, p object.PartitionID, t *catalog
 	return nil
 }
 
-// awaits is how often a partition may say that an object has not arrived yet,
-// before the oracle is asked whether it is on its way at all.
+// maxArrivalWaits is how often a partition may report that an object has not arrived yet, before the oracle is
+// asked whether the object is being moved at all.
 const awaits = 6
 
-// errPinned says that a pinned state will not do, and that a newer one may.
+// errSnapshotTooOld means that a pinned state cannot serve the request, but a newer one may.
 var errPinned = errors.New("the snapshot is too old")
 
-// final reports whether a refusal is for who sends after objects, and not to be
-// remedied here. What is pinned does not change: waiting is of no use.
+// isRoutingResult reports whether a response should be returned to the caller instead of being retried here: it is
+// either not a rejection, or one that concerns the location of objects. A pinned state never changes, so waiting
+// for an object to arrive in it is pointless.
 func final(r *command.Refusal, pinned bool, tries int) bool {
 	return r == nil || r.Reason == command.Elsewhere || r.Reason == command.Apart || r.Reason == command.Awaited && (pinned || tries > awaits)
 }
 
-// read sends a read until it is answered, or refused for where an object lives: of
-// the newest state, or of a snapshot. The statement's own error is in the answer.
+// read sends a read, retrying until it is answered or rejected because of an object's location. It reads the
+// snapshot from, or the latest state if from is nil. The statement's own error is returned in the chunk.
 func (x *Executor) read(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, r *command.Read, f *facts) (_ *command.Chunk, err error) {
 	defer x.caught(&err)
 	w := waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
@@ -94,7 +95,7 @@ func (x *Executor) read(ctx context.Context, from Snapshot, p object.PartitionID
 	}
 }
 
-// evaluate is read for an Evaluate. The statement's own error is in the answer.
+// evaluate is like read, for an Evaluate request. The statement's own error is returned in the result.
 func (x *Executor) evaluate(ctx context.Context, from Snapshot, p object.PartitionID, t *catalog.Table, e *command.Evaluate, f *facts) (_ *command.Evaluation, err error) {
 	defer x.caught(&err)
 	w := waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
@@ -110,7 +111,7 @@ func (x *Executor) evaluate(ctx context.Context, from Snapshot, p object.Partiti
 		case err != nil:
 			return nil, lost(ctx, err)
 		case got.Refusal == nil && got.Result == nil && got.Err == nil && got.Conflict == nil:
-			return nil, internalError("partition %d evaluated nothing", p)
+			return nil, internalError("partition %d returned an empty evaluation", p)
 		case final(got.Refusal, from != nil, tries):
 			return got, nil
 		}
@@ -124,8 +125,8 @@ func (x *Executor) evaluate(ctx context.Context, from Snapshot, p object.Partiti
 	}
 }
 
-// snapshot pins partitions, when they have the descriptors that statements are planned by: a pinned state cannot be given one,
-// and a query that has given out rows cannot start over.
+// snapshot pins the given partitions. It first waits until they have the current table descriptors, because a
+// descriptor cannot be installed in a pinned state, and a query that has returned rows cannot be restarted.
 func (x *Executor) snapshot(ctx context.Context, parts []object.PartitionID) (Snapshot, error) {
 	x.deps.Catalog.AwaitInstalled(ctx)
 	s, err := x.deps.Partitions.Snapshot(ctx, parts)
@@ -135,9 +136,8 @@ func (x *Executor) snapshot(ctx context.Context, parts []object.PartitionID) (Sn
 	return s, nil
 }
 
-// write sends a write until it is answered, or refused for where an object
-// lives. An error is one of: ErrReplan and 40001, which mean that the partition
-// executed nothing; the statement's own; 40003.
+// write sends a write, retrying until it is answered or rejected because of an object's location. The error is the
+// statement's own, or 40003 if the outcome is unknown, or ErrReplan or 40001 if the partition executed nothing.
 func (x *Executor) write(ctx context.Context, p object.PartitionID, t *catalog.Table, w *command.Write, f *facts) (*command.Result, error) {
 	wait := waiter{patience: x.cfg.Patience, rand: x.cfg.Rand}
 	for tries := 1; ; tries++ {
@@ -157,16 +157,17 @@ func (x *Executor) write(ctx context.Context, p object.PartitionID, t *catalog.T
 	}
 }
 
-// unanswered is the error of something that may have taken effect.
+// writeError converts the error of a call that may have taken effect. The result is 40003 unless err proves that it
+// did not.
 func unanswered(ctx context.Context, err error) error {
-	if notExecuted(err) || restartable(err) || unavailable(err) { // locks are waited for before anything is proposed
+	if notExecuted(err) || restartable(err) || unavailable(err) { // lock waits happen before anything is proposed to Raft
 		return interrupted(ctx, err)
 	}
 	return unknownEffect(ctx, err)
 }
 
-// lockTime bounds a call that may wait for locks. The function that it returns is to be
-// called after the call.
+// withLockTimeout returns a context that ends with ErrLockTimeout after d, if d is positive. The caller must call
+// the returned function when the operation has finished.
 func lockTime(ctx context.Context, d time.Duration) (context.Context, func()) {
 	if d <= 0 {
 		return ctx, func() {}

@@ -9,18 +9,18 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// NextValue returns the next value of a sequence. tx is the transaction that the session is in; nil: none.
+// NextValue returns the next value of a sequence. tx is the session's transaction, or nil.
 func (x *Executor) NextValue(ctx context.Context, tx *Transaction, sequence object.OID) (int64, error) {
 	values, err := x.values(ctx, tx, sequence, 1)
 	return values.First, err
 }
 
-// RestartSequence sets where a sequence stands.
+// RestartSequence sets the position of a sequence.
 func (x *Executor) RestartSequence(ctx context.Context, tx *Transaction, sequence object.OID, to catalog.Position) error {
 	return schemaError(ctx, x.sequences(tx).RestartSequence(ctx, sequence, to))
 }
 
-// SequencePosition tells where a sequence stands.
+// SequencePosition returns the position of a sequence.
 func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequence object.OID) (catalog.Position, error) {
 	p, err := x.sequences(tx).SequencePosition(ctx, sequence)
 	if err != nil {
@@ -29,7 +29,7 @@ func (x *Executor) SequencePosition(ctx context.Context, tx *Transaction, sequen
 	return p, err
 }
 
-// sequencesFit refuses new limits of sequences that leave out where these stand.
+// sequencesFit rejects new sequence limits that exclude the sequence's current position.
 func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) error {
 	for i := range set {
 		s, old := set[i].Sequence, e.catalog().Definitions[set[i].OID]
@@ -47,7 +47,7 @@ func (e *Execution) sequencesFit(ctx context.Context, set []catalog.Definition) 
 	return nil
 }
 
-// sequences are those that a transaction sees.
+// sequences returns the sequences that are visible to tx, which may be nil.
 func (x *Executor) sequences(tx *Transaction) Sequences {
 	if tx != nil && tx.draft != nil {
 		return tx.draft
@@ -55,7 +55,7 @@ func (x *Executor) sequences(tx *Transaction) Sequences {
 	return x.deps.Sequences
 }
 
-// values takes values of a sequence that follow each other, at most n.
+// values allocates up to n consecutive values of a sequence.
 func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.OID, n int) (catalog.Block, error) {
 	values, err := x.sequences(tx).AllocateSequence(ctx, sequence, n)
 	if err != nil {
@@ -64,14 +64,14 @@ func (x *Executor) values(ctx context.Context, tx *Transaction, sequence object.
 	return values, err
 }
 
-// generated tells the session of a value that a sequence has given to a column.
+// generated reports to the session that a sequence value was assigned to a column.
 func (s *Settings) generated(sequence object.OID, value int64) {
 	if s.Generated != nil {
 		s.Generated(sequence, value)
 	}
 }
 
-// sequenceRow is what SELECT ... FROM a sequence tells.
+// sequenceRow returns the single row of SELECT ... FROM a sequence.
 func (e *Execution) sequenceRow(ctx context.Context, sequence object.OID) ([][]datum.Datum, error) {
 	p, err := e.x.SequencePosition(ctx, e.tx, sequence)
 	if err != nil {
@@ -80,18 +80,17 @@ func (e *Execution) sequenceRow(ctx context.Context, sequence object.OID) ([][]d
 	return [][]datum.Datum{{datum.NewInt(p.Last), datum.NewInt(0), datum.NewBool(p.Called)}}, nil
 }
 
-// drawn are values of a column's sequence that a statement has taken, and not used yet.
+// reservedSequenceValues holds the values of a column's sequence that a statement has allocated but not used yet.
 type drawn struct {
 	column int
 	catalog.Block
 }
 
-// maxDrawn bounds the values that a statement takes at once.
+// maxReservedValues limits the number of sequence values that a statement allocates at once.
 const maxDrawn = 1 << 14
 
-// draw returns the next value of a column's sequence. It takes as many at once as the
-// statement needs, so that the values of its rows are neighbours, whatever others insert
-// meanwhile.
+// nextSerial returns the next value of a column's sequence. It allocates all the values that the statement needs at
+// once, so that its rows get consecutive values despite concurrent inserts.
 func (in *insertion) draw(ctx context.Context, column int) (int64, error) {
 	at := slices.IndexFunc(in.drawn, func(d drawn) bool { return d.column == column })
 	if at < 0 {
@@ -108,8 +107,7 @@ func (in *insertion) draw(ctx context.Context, column int) (int64, error) {
 	return d.Next(), nil
 }
 
-// serials counts the rows from the one that is computed on that take a value of a column's
-// sequence.
+// remainingSerials counts the rows, from the current one on, that need a value from a column's sequence.
 func (in *insertion) serials(column int) (n int) {
 	for _, row := range in.n.Rows[in.row:] {
 		if row[column] == nil {

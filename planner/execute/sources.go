@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// OpenSource opens a stage that reads something: part of operator.Sources.
+// OpenSource implements operator.Sources. It opens a plan stage that reads from a data source.
 func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
 	switch s := s.(type) {
 	case *plan.Scan:
@@ -36,7 +36,7 @@ func (e *Execution) OpenSource(s plan.Stage) (operator.Rows, error) {
 	return nil, internalError("cannot read %T", s)
 }
 
-// TableRows is part of operator.Sources.
+// TableRows implements operator.Sources.
 func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, bool) {
 	if e.settings.TableRows == nil {
 		return 0, false
@@ -44,7 +44,7 @@ func (e *Execution) TableRows(ctx context.Context, t *catalog.Table) (int64, boo
 	return e.settings.TableRows(ctx, t)
 }
 
-// openScan reads a table in the partitions.
+// openScan opens a read of a table from its partitions, by key or by key range.
 func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	later := s.Above != nil && e.locksLater(s.Above.Skips())
 	locks, draft := s.Lock != nil && !later, later && s.Draft && !e.tx.opts.ReadCommitted
@@ -70,7 +70,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 		Program: s.Program.Encoded, Context: e.context(&s.Program), Limit: first,
 		ChunkBytes: e.x.cfg.ChunkBytes,
 	}
-	if s.Filters != nil && (e.tx == nil || from != nil) { // a transaction would keep them, and send them with its COMMIT
+	if s.Filters != nil && (e.tx == nil || from != nil) { // a transaction would have to store the filters and send them at COMMIT
 		read.Context.Params = e.run.Filtered(s)
 	}
 	if e.tx == nil {
@@ -85,7 +85,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 			e.point = new(keyRows)
 		}
 		r := e.point
-		if r.x != nil { // two scans in one statement
+		if r.x != nil { // another scan of this statement is using e.point
 			r = new(keyRows)
 		}
 		if err := r.begin(e.env.Interrupt, e.x, e.facts, e.tx, s.Table, objects.IDs); err != nil {
@@ -101,7 +101,7 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	if !s.Program.KeyOrder {
 		order = nil
 	}
-	ranges := objects // so that a look-up by key does not pay for what scanHome keeps
+	ranges := objects // a copy, so that objects does not escape to the heap for lookups by key
 	scan, err := e.scanHome(s.Table, read, s.Columns, order, &ranges)
 	if err != nil {
 		return nil, err
@@ -113,13 +113,13 @@ func (e *Execution) openScan(s *plan.Scan) (operator.Rows, error) {
 	if s.Joined == nil {
 		scan.short = &s.Short
 	}
-	if s.Order != nil && order == nil { // each partition's first rows, in no order
+	if s.Order != nil && order == nil { // each partition returns its top rows, unsorted
 		return e.run.Sort(scan, s.Order, first), nil
 	}
 	return scan, nil
 }
 
-// partitions are all partitions.
+// partitions returns the ids of all partitions, and records a round to them in the statistics.
 func (e *Execution) partitions() ([]object.PartitionID, error) {
 	snap := e.x.deps.Catalog.Catalog()
 	if len(snap.Partitions) == 0 {
@@ -133,7 +133,7 @@ func (e *Execution) partitions() ([]object.PartitionID, error) {
 	return parts, nil
 }
 
-// readable are the partitions that a scan reads: all, or those of the snapshot.
+// readable returns the partitions that a scan reads: those of the snapshot if there is one, and otherwise all.
 func (e *Execution) readable(t *catalog.Table) ([]object.PartitionID, error) {
 	from := e.snapshotOf(t)
 	if from == nil {

@@ -1,7 +1,7 @@
 package execute
 
-// growStack gives a goroutine at its beginning the stack that a read of a partition needs. Else the stack is
-// copied at each doubling, with all frames that are on it by then: a tenth of the time of short range scans.
+// growStack grows a new goroutine's stack to the size that a partition read needs. Otherwise the stack is copied,
+// with all its frames, at each doubling, which costs a tenth of the time of a short range scan.
 //
 //go:noinline
 func growStack() {

@@ -11,15 +11,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// addition is what a statement has added to a table, or is to check of it.
+// addedConstraints lists the indexes and foreign keys that a statement has added to a table or is validating.
 type addition struct {
 	table   object.OID
-	made    map[object.OID]bool // indexes and foreign keys
-	checked []object.OID        // those that were there before
+	made    map[object.OID]bool // indexes and foreign keys that the statement created
+	checked []object.OID        // existing ones that the statement validates
 }
 
-// without is a table that has lost the addition; nil where it has nothing of it. What another session has completed meanwhile stays: that one
-// relies on it.
+// removeFrom returns a copy of t without the added constraints, or nil if there is nothing to remove. A constraint
+// that another session has completed in the meantime is kept, because that session relies on it.
 func (a *addition) without(t *catalog.Table) *catalog.Table {
 	goes := func(id object.OID, unfinished bool) bool {
 		return unfinished && (a.made[id] || slices.Contains(a.checked, id))
@@ -33,9 +33,9 @@ func (a *addition) without(t *catalog.Table) *catalog.Table {
 	return &next
 }
 
-// takeBack removes what a failed statement has added to a table, whatever others have changed of it since. It waits for those who
-// use the table only as long as the statement may. Where a transaction holds the table, or the oracle does not answer, the
-// executor goes on behind the statement.
+// rollBackBuild removes the indexes and foreign keys that a failed statement added to a table, even if the table
+// has been altered since. It waits for the table's users only as long as the statement may wait. If a transaction
+// holds the table or the oracle is unreachable, the rollback continues in the background.
 func (e *Execution) takeBack(ctx context.Context, a *addition, failure error) {
 	x := e.x
 	if t := e.catalog().TableByOID(a.table); t != nil && a.without(t) != nil && !errors.Is(failure, ErrLockTimeout) {
@@ -60,10 +60,11 @@ func (e *Execution) takeBack(ctx context.Context, a *addition, failure error) {
 	})
 }
 
-// answerGrace is how long a cancelled statement still waits to hear whether the oracle has added what it was to build.
+// answerGrace is how long a canceled statement keeps waiting to learn whether the oracle has added its index or
+// constraint.
 const answerGrace = time.Second
 
-// outlasting returns a context that ends some time after another.
+// withGracePeriod returns a context that ends the given duration after ctx ends.
 func outlasting(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -73,7 +74,7 @@ func outlasting(ctx context.Context, by time.Duration) (context.Context, context
 	return longer, func() { stop(); cancel() }
 }
 
-// remove is one try of takeBack.
+// tryRollBackBuild is one attempt of rollBackBuild.
 func (x *Executor) remove(ctx context.Context, a *addition) error {
 	if err := x.deps.Catalog.Refresh(ctx); err != nil {
 		return err
@@ -93,16 +94,16 @@ func (x *Executor) remove(ctx context.Context, a *addition) error {
 	return err
 }
 
-// replacing is the change that puts one descriptor in the place of another.
+// descriptorChange returns the catalog change that replaces descriptor t with next.
 func replacing(t, next *catalog.Table) catalog.Change {
 	return catalog.Change{Base: catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name}, Table: next}
 }
 
-// background runs what outlasts its statement, until the executor is closed.
+// backgroundTasks runs work that outlives its statement, until the executor is closed.
 type background struct {
 	ctx     context.Context
 	stop    context.CancelFunc
-	mu      sync.Mutex // keeps start and close apart
+	mu      sync.Mutex // serializes start and close
 	running sync.WaitGroup
 }
 

@@ -7,14 +7,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// tally counts the rounds of an execution and the partitions in them. It is cheap enough for every execution.
+// roundCounter counts an execution's rounds of requests and the partitions that they address. It is cheap enough to
+// be always on.
 type tally struct {
 	rounds atomic.Int32
-	widest atomic.Int32  // the most partitions of a round
-	seen   atomic.Uint64 // a bit for each partition; those whose numbers are 64 apart share one
+	widest atomic.Int32  // largest number of partitions in one round
+	seen   atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
 }
 
-// round notes one that asks so many partitions.
+// round records a round that addresses the given number of partitions.
 func (t *tally) round(partitions int) {
 	t.rounds.Add(1)
 	if partitions > 1 && int32(partitions) > t.widest.Load() {
@@ -24,8 +25,9 @@ func (t *tally) round(partitions int) {
 
 func (t *tally) partition(p object.PartitionID) { t.seen.Or(1 << (p % 64)) }
 
-// Asked tells how many partitions the execution has asked so far, and in how many rounds, as EXPLAIN ANALYZE
-// counts them. With more than 64 partitions the former may be too few. It may be called after Close.
+// PartitionsAndRounds returns the number of partitions that the execution has contacted so far and the number of
+// rounds, as EXPLAIN ANALYZE counts them. With more than 64 partitions, the partition count may be too low. It may
+// be called after Close.
 func (e *Execution) Asked() (partitions, rounds int64) {
 	t := &e.facts.tally
 	return max(int64(bits.OnesCount64(t.seen.Load())), int64(t.widest.Load())), int64(t.rounds.Load())

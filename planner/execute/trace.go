@@ -8,14 +8,13 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// maxTouches bounds what is kept of one command for Trace; what is beyond it is not told.
+// maxTouches limits the accesses that are traced for one statement or transaction. Further accesses are dropped.
 const maxTouches = 1 << 16
 
-// traces reports whether what the statement touches is told. All that has to do with that
-// is behind it.
+// traces reports whether access tracing is enabled. All tracing work is guarded by this check.
 func (e *Execution) traces() bool { return e.x.deps.Trace != nil }
 
-// touch notes that the statement touches objects.
+// touch records an access to each of the objects and ranges, using like as the template.
 func (e *Execution) touch(t *catalog.Table, objects *plan.Objects, like Touch) {
 	like.Table = t
 	for _, id := range objects.IDs {
@@ -38,8 +37,8 @@ func (e *Execution) touched(t Touch) {
 	}
 }
 
-// told tells what a statement outside of transactions has touched when it is over; a
-// transaction keeps it until it commits.
+// flushTrace reports the accesses of a finished statement to the tracer. In a transaction they are buffered until
+// commit.
 func (e *Execution) told() {
 	touches := e.touches
 	e.touches = nil
@@ -52,7 +51,7 @@ func (e *Execution) told() {
 	}
 }
 
-// sets are the columns that an update sets to what the statement says itself, with these
+// constantAssignments returns the columns that an update sets to values that do not depend on the row, and those
 // values.
 func (e *Execution) sets(p *plan.Program) (columns []int, values []datum.Datum) {
 	if p.Volatile {
@@ -64,7 +63,7 @@ func (e *Execution) sets(p *plan.Program) (columns []int, values []datum.Datum) 
 		}
 		v, err := s.Value.Eval(&e.env)
 		if err != nil {
-			continue // the partition says so
+			continue // the partition will report the error
 		}
 		columns, values = append(columns, s.Column), append(values, v)
 	}

@@ -6,9 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// transact has several partitions execute the statement, all or none. It returns
-// without having done anything where objects turned out to live elsewhere: they are to
-// be written in another round.
+// transact executes the write atomically on several partitions. If some objects have moved, it returns nil without
+// having written anything, and the caller must run another round.
 func (w *writing) transact(ctx context.Context, groups []group) error {
 	parts, err := w.shares(ctx, groups)
 	if err != nil {
@@ -35,7 +34,7 @@ func (w *writing) transact(ctx context.Context, groups []group) error {
 	}
 }
 
-// shares are the parts of the statement, one for each group.
+// buildParts builds one transaction part for each batch.
 func (w *writing) shares(ctx context.Context, groups []group) ([]command.Share, error) {
 	parts := make([]command.Share, len(groups))
 	for i, g := range groups {
@@ -51,19 +50,19 @@ func (w *writing) shares(ctx context.Context, groups []group) ([]command.Share, 
 	return parts, nil
 }
 
-// verdict is what several partitions have said together.
+// voteOutcome is the combined result of the partitions' votes.
 type verdict uint8
 
 const (
-	isDone      verdict = iota // all have executed their part
-	isElsewhere                // none has: some objects live elsewhere
-	isAgain                    // none has: send it again
+	isDone      verdict = iota // all partitions executed their part
+	isElsewhere                // nothing was executed, because some objects have moved
+	isAgain                    // nothing was executed; send the same request again
 )
 
-// count goes through the votes on the parts of the statement.
+// countVotes combines the partitions' votes into an outcome, and handles any rejections.
 func (w *writing) count(ctx context.Context, groups []group, votes []*command.Vote, tries int, wait *waiter) (verdict, error) {
 	if len(votes) != len(groups) {
-		return isDone, internalError("%d votes on %d parts", len(votes), len(groups))
+		return isDone, internalError("got %d votes for %d parts", len(votes), len(groups))
 	}
 	sum, unasked := isDone, -1
 	for i, v := range votes {
@@ -71,7 +70,7 @@ func (w *writing) count(ctx context.Context, groups []group, votes []*command.Vo
 		case v.Yes():
 			continue
 		case v.Refusal != nil && v.Refusal.Reason == command.Aborted:
-			unasked = i // because of another one's vote, as a rule
+			unasked = i // usually caused by another partition's vote
 			continue
 		case v.Err != nil:
 			return isDone, v.Err
@@ -79,7 +78,7 @@ func (w *writing) count(ctx context.Context, groups []group, votes []*command.Vo
 			w.cmd.Home, sum = false, isElsewhere
 			continue
 		case v.Refusal == nil:
-			return isDone, internalError("partition %d finds a conflict with what was not read", groups[i].part)
+			return isDone, internalError("partition %d reported a read conflict for a write without reads", groups[i].part)
 		case w.ranges.spans == nil && final(v.Refusal, false, tries):
 			w.refused(groups[i], v.Refusal)
 			sum = isElsewhere
@@ -101,11 +100,12 @@ func (w *writing) count(ctx context.Context, groups []group, votes []*command.Vo
 	return sum, nil
 }
 
-// takeAll notes what all partitions have executed. What was absent then, was.
+// recordResults records the results of a committed write from all partitions. Objects reported as absent need no
+// further confirmation.
 func (w *writing) takeAll(ctx context.Context, groups []group, votes []*command.Vote) error {
 	for i, g := range groups {
 		if len(votes[i].Results) != 1 || votes[i].Results[0] == nil {
-			return internalError("partition %d gave %d results of one write", g.part, len(votes[i].Results))
+			return internalError("partition %d returned %d results for one write", g.part, len(votes[i].Results))
 		}
 		if err := w.take(ctx, g, votes[i].Results[0]); err != nil {
 			return err

@@ -14,96 +14,98 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// ErrLockTimeout is the cause that a context is ended with (context.WithTimeoutCause)
-// where lock_timeout is over: 55P03. Settings.LockTimeout does that for calls that may
-// wait for locks.
+// ErrLockTimeout (SQLSTATE 55P03) is the context cause (context.WithTimeoutCause) that signals an expired
+// lock_timeout. The executor applies Settings.LockTimeout in this way to calls that may wait for locks.
 var ErrLockTimeout = pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout")
 
-// TransactionOptions say what a transaction may do.
+// TransactionOptions configures a transaction.
 type TransactionOptions struct {
-	// ReadOnly refuses everything that writes, or locks, with 25006. All statements read
-	// one snapshot then, which is taken by the first of them that reads a table.
+	// ReadOnly rejects statements that write or lock, with SQLSTATE 25006. All statements then read one snapshot,
+	// which is taken by the first statement that reads a table.
 	ReadOnly bool
-	// ReadCommitted has each statement read the newest state at one instant. Nothing that is
-	// read is checked later.
+	// ReadCommitted makes each statement read a fresh, consistent state. Reads are not validated later.
 	ReadCommitted bool
-	// Replay says that it is executed again after a conflict: it locks all that it writes.
+	// Replay is true if the transaction is being executed again after a conflict. It then locks all rows that it
+	// writes.
 	Replay bool
-	// MaxBytes bounds what the transaction keeps on this node: what it has written,
-	// and what it has read (beyond it: 54000). 0 means Config.TransactionBytes.
+	// MaxBytes limits the size of the read/write set on this node. Exceeding it gives SQLSTATE 54000. 0 means
+	// Config.TransactionBytes.
 	MaxBytes int64
-	// Memory is the session's account, which that is taken from; nil: no bound.
+	// Memory is the session's account, which is charged for the read/write set. If it is nil, there is no limit.
 	Memory *memory.Account
-	// Actor is as in Settings: errors tell keys to those who may read them.
+	// Actor is the same as in Settings. Errors include key values only if this role may read them.
 	Actor func() *catalog.Actor
 }
 
-// Transaction is a session's transaction: it is handed to Start with each of its
-// statements, and ends with Commit or Rollback. It belongs to one goroutine, and its
-// statements' executions with it: none may be pulled from after the end.
+// Transaction is a session's transaction. Pass it to Start with each statement, and end it with Commit or Rollback.
+// It and its executions must be used by one goroutine, and no execution may be read after the transaction has
+// ended.
 //
-// All that it reads is of one state, unless it is to read what is committed. Where it can
-// write, a statement that finds that something has changed which was read before fails with
-// 40001. From then on everything but Rollback
-// fails with that, also behind a savepoint. Other errors of statements leave the
-// transaction as it was before the statement; that a client has to end it then, or
-// go back to a savepoint, is the session's business.
+// Except under READ COMMITTED, all reads see one consistent state. In a read-write transaction, a statement fails
+// with 40001 if data that was read earlier has changed. Every later call except Rollback then fails with the same
+// error, even after a rollback to a savepoint. Other statement errors leave the transaction as it was before the
+// statement. It is up to the session to require a ROLLBACK or ROLLBACK TO after them.
 type Transaction struct {
 	x     *Executor
 	opts  TransactionOptions
 	print *footprint.Footprint
-	// entered is the version of the node's catalog when the last statement began.
+	// catalogVersion is the version of the node's catalog when the latest statement began.
 	entered uint64
-	// failed is why it cannot go on; ended says that it was committed or rolled back.
+	// failed is the error that prevents the transaction from continuing, or nil. ended is true after commit or
+	// rollback.
 	failed error
 	ended  bool
-	// conflicted says that it has failed because something that it has read has changed.
+	// conflicted is true if the transaction failed because data that it read has changed.
 	conflicted bool
-	// single says that it is one statement: nobody has seen what it has read.
+	// singleStatement is true if the transaction consists of one statement, so the client has not seen any of its
+	// reads.
 	single bool
-	// readsOnly says that it can never write; snapshot is what it reads then, from its first
-	// statement on.
+	// neverWrites is true if the transaction cannot become writable again. It then reads snapshot, starting with
+	// its first statement.
 	readsOnly bool
 	snapshot  *KeptSnapshot
-	// readsNewest says that a statement has begun without one. As a cursor it may read only later.
+	// readsNewest is true once a statement has started without a snapshot. That statement may be a cursor that has
+	// not read anything yet.
 	readsNewest bool
 
 	locks    rowLocks
-	lockTime time.Duration // of its last statement
+	lockTime time.Duration // lock_timeout of the latest statement
 
-	draft Draft // nil: the transaction has not changed the schema
-	marks []int // of draft, for each savepoint
-	// installed are the versions of tables that draft has changed which all partitions know.
+	draft Draft // nil until the transaction changes the schema
+	marks []int // position of catalogTxn at each savepoint
+	// installed holds, for each table that catalogTxn has changed, the descriptor version that all partitions have
+	// received.
 	installed map[object.TableID]object.SchemaVersion
 
-	deferred      map[object.OID]*deferredConstraint // what COMMIT has to check
-	checked       []checkedConstraint                // behind savepoints, in that order
-	deferredBytes int64                              // of both
-	deferredBy    *Settings                          // of the first statement that has deferred something
+	deferred      map[object.OID]*deferredConstraint // constraint checks pending until COMMIT
+	checked       []checkedConstraint                // checks that passed after a savepoint, oldest first
+	deferredBytes int64                              // memory size of deferred and checked
+	deferredBy    *Settings                          // settings of the first statement that deferred a check
 	modes         constraintModes
-	savedModes    []constraintModes // for each savepoint
+	savedModes    []constraintModes // value of modes at each savepoint
 
 	loads loads
-	// heirs are the new ids of rows, which may have got pins: also those of what was rolled back to a savepoint.
+	// rekeyedIDs holds the new ids of rows whose primary key changed, because these ids may have inherited pins. It
+	// includes changes that were rolled back to a savepoint.
 	heirs     []object.ID
 	heirBytes int64
 
-	touches []Touch     // for Trace
-	held    memory.Hold // of print
+	touches []Touch     // accesses to report to Dependencies.Trace
+	held    memory.Hold // memory charged for readWriteSet
 	events  notify.Events
 }
 
-// Events are what the transaction does with channels when it is committed.
+// Events returns the LISTEN and NOTIFY actions that take effect when the transaction commits.
 func (t *Transaction) Events() *notify.Events { return &t.events }
 
-// Begin makes a transaction. Nothing is sent by it.
+// Begin starts a transaction. It sends no requests.
 func (x *Executor) Begin(opts TransactionOptions) *Transaction {
 	setDefault(&opts.MaxBytes, x.cfg.TransactionBytes)
 	return &Transaction{x: x, opts: opts, print: footprint.New(opts.MaxBytes), readsOnly: opts.ReadOnly, entered: x.deps.Catalog.Catalog().Version,
 		held: memory.Hold{Account: opts.Memory}, events: notify.Events{Memory: memory.Hold{Account: opts.Memory}}}
 }
 
-// maxSavepoints bounds the savepoints that a transaction has at a time.
+// maxSavepoints limits the number of savepoints that a transaction can have at one time.
 const maxSavepoints = 10000
 
 // Rollback ends the transaction without effect. It does not wait. Calling it
@@ -114,10 +116,10 @@ func (t *Transaction) Rollback() {
 	}
 }
 
-// ID names the transaction to those who wait for it.
+// ID returns the id by which waiting transactions refer to this one.
 func (t *Transaction) ID() object.TransactionID { return t.owner() }
 
-// Unlock gives up the locks of a transaction that cannot go on.
+// Unlock releases the locks of a transaction that cannot continue.
 func (t *Transaction) Unlock() {
 	if !t.locks.owner.IsZero() {
 		t.x.deps.Partitions.Unlock(t.locks.owner)
@@ -126,7 +128,7 @@ func (t *Transaction) Unlock() {
 	}
 }
 
-// end gives everything up.
+// end releases all resources of the transaction.
 func (t *Transaction) end() {
 	t.ended = true
 	if t.draft != nil {
@@ -138,7 +140,7 @@ func (t *Transaction) end() {
 		t.snapshot = nil
 	}
 	t.Unlock()
-	if len(t.heirs) > 0 { // the oracle keeps those that exist
+	if len(t.heirs) > 0 { // the oracle keeps the entries of objects that exist
 		t.x.deps.Directory.Release(t.heirs)
 		t.heirs, t.heirBytes = nil, 0
 	}
@@ -149,8 +151,8 @@ func (t *Transaction) end() {
 	t.events.Memory.Release()
 }
 
-// Savepoint makes a savepoint. One of the same name is hidden by it. The error is
-// 54000 where there are too many.
+// Savepoint creates a savepoint, which hides any earlier one with the same name. It fails with 54000 if there are
+// too many.
 func (t *Transaction) Savepoint(name string) error {
 	if t.print.Savepoints() >= maxSavepoints {
 		return pgerror.New(pgerror.ProgramLimitExceeded, "a transaction can have at most %d savepoints", maxSavepoints)
@@ -167,10 +169,10 @@ func (t *Transaction) mark(name string) {
 	t.events.Savepoint()
 }
 
-// wholly calls a function that writes all or nothing: what it has written is taken back when it
-// fails, so that a statement which is to be started again does not find its own rows.
+// withSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
+// own rows.
 func (t *Transaction) wholly(write func() error) error {
-	const name = "\x00" // clients have no such names
+	const name = "\x00" // clients cannot use this name
 	t.mark(name)
 	err := write()
 	if err != nil {
@@ -180,9 +182,9 @@ func (t *Transaction) wholly(write func() error) error {
 	return err
 }
 
-// RollbackTo drops what was written since the newest savepoint of that name, and the
-// savepoints behind it; it stays itself. What was read stays read; locks that were taken since
-// are given up. Without such a savepoint the error is 3B001.
+// RollbackTo undoes the writes since the latest savepoint with the given name, releases the locks taken since, and
+// removes later savepoints. The savepoint itself remains, and so does the read set. It fails with 3B001 if the
+// savepoint does not exist.
 func (t *Transaction) RollbackTo(name string) error {
 	if !t.print.RollbackTo(name) {
 		return errNoSavepoint(name)
@@ -197,8 +199,8 @@ func (t *Transaction) RollbackTo(name string) error {
 	return nil
 }
 
-// Release forgets the newest savepoint of that name, and those behind it. What was written
-// stays. Without such a savepoint the error is 3B001.
+// Release removes the latest savepoint with the given name and all later ones, keeping their writes. It fails with
+// 3B001 if the savepoint does not exist.
 func (t *Transaction) Release(name string) error {
 	if !t.print.Release(name) {
 		return errNoSavepoint(name)
@@ -216,17 +218,17 @@ func errNoSavepoint(name string) error {
 	return pgerror.New("3B001", "savepoint \"%s\" does not exist", name)
 }
 
-// Empty reports whether the transaction has neither read nor written nor locked
-// anything: SET TRANSACTION is allowed.
+// Empty reports whether the transaction has not read, written or locked anything yet, so that SET TRANSACTION is
+// still allowed.
 func (t *Transaction) Empty() bool {
 	return t.print.Empty() && t.loads.none() && len(t.locks.grants) == 0 && t.snapshot == nil && t.draft == nil
 }
 
-// ReadOnly reports whether it may not write; SetReadOnly changes that.
+// ReadOnly reports whether the transaction is currently read-only.
 func (t *Transaction) ReadOnly() bool { return t.opts.ReadOnly }
 
-// SetReadOnly says whether the transaction may write from now on. Behind a savepoint that
-// may be taken back.
+// SetReadOnly sets whether the transaction is read-only from now on. If there is a savepoint, the change may be
+// rolled back later.
 func (t *Transaction) SetReadOnly(on bool) {
 	t.opts.ReadOnly = on
 	if t.print.Savepoints() == 0 {
@@ -234,13 +236,13 @@ func (t *Transaction) SetReadOnly(on bool) {
 	}
 }
 
-// enter is called for each statement.
+// enter prepares the transaction for a new statement and registers the use of the statement's tables.
 func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Settings) error {
 	switch {
 	case t.failed != nil:
 		return t.failed
 	case t.ended:
-		return internalError("a statement of a transaction that has ended")
+		return internalError("cannot execute a statement in a transaction that has ended")
 	}
 	if t.draft != nil && t.draft.Failed() != nil {
 		return t.fail(t.draft.Failed())
@@ -260,7 +262,7 @@ func (t *Transaction) enter(ctx context.Context, p *plan.Plan, settings *Setting
 	return t.use(ctx, p.Tables...)
 }
 
-// fail ends a transaction that cannot go on. Its locks stay until it is rolled back.
+// fail marks the transaction as failed and returns its first failure. Its locks are held until it is rolled back.
 func (t *Transaction) fail(err error) error {
 	if t.failed == nil {
 		t.failed = err
@@ -271,8 +273,8 @@ func (t *Transaction) fail(err error) error {
 	return t.failed
 }
 
-// conflict fails the transaction for something that has changed. Under READ COMMITTED that is
-// only what it writes, and has locked.
+// conflict fails the transaction because of a concurrent change. READ COMMITTED validates only rows that it has
+// locked and written, so there a conflict means that the locks were lost.
 func (t *Transaction) conflict(c *command.Conflict) error {
 	if t.opts.ReadCommitted {
 		return t.LocksLost()
@@ -288,8 +290,7 @@ func (t *Transaction) conflict(c *command.Conflict) error {
 	return t.fail(errConflict(table, c))
 }
 
-// keep takes the memory of what the transaction keeps. It fails where that is more than it
-// may.
+// chargeMemory updates the memory charged for the transaction's state. It fails if a limit is exceeded.
 func (t *Transaction) keep(ctx context.Context) error {
 	if err := t.full(); err != nil {
 		return err
@@ -297,7 +298,7 @@ func (t *Transaction) keep(ctx context.Context) error {
 	return t.held.Set(ctx, t.bytes()+t.locks.bytes())
 }
 
-// bytes is about what the transaction keeps.
+// bytes returns the approximate memory size of the transaction's state.
 func (t *Transaction) bytes() int64 {
 	bytes := t.print.Bytes() + t.deferredBytes + t.heirBytes + t.loads.bytes
 	if t.draft != nil {
@@ -313,8 +314,8 @@ func (t *Transaction) full() error {
 	return nil
 }
 
-// viewOf is what a read of a group's objects sees, and checks. The groups of a partition are read from one snapshot, so
-// the last one checks for all.
+// viewOf returns the View for reading a batch: the transaction's own writes and the earlier reads to validate. All
+// batches of a partition are read from one snapshot, so only the last one carries the validation.
 func (t *Transaction) viewOf(ctx context.Context, g group, targets []command.Target) (v command.View, err error) {
 	v = command.View{Overlay: t.print.OverlayOf(targets), Track: !t.opts.ReadCommitted}
 	switch {
@@ -327,9 +328,9 @@ func (t *Transaction) viewOf(ctx context.Context, g group, targets []command.Tar
 	return v, err
 }
 
-// rangeView is what a read of key ranges in a partition sees, and checks. In the home of all objects in spans it shows
-// what the transaction has written of them, wherever they were believed to live then. objects says that noteRead is called for
-// those in the ranges.
+// rangeView returns the View for reading key ranges in partition p: the transaction's own writes and the earlier
+// reads to validate. If home is true, the view includes all own writes in spans, regardless of their presumed
+// location. objects is true if the caller will call noteRead for the objects in the ranges.
 func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table *catalog.Table, spans []command.Span, home, objects bool) (v command.View, err error) {
 	shownIn := p
 	if home {
@@ -342,14 +343,15 @@ func (t *Transaction) rangeView(ctx context.Context, p object.PartitionID, table
 	return v, err
 }
 
-// told takes what a partition's answer to a View says of what was read there before.
+// recordChanges processes a partition's report of the changes that may affect the transaction's earlier reads
+// there.
 func (t *Transaction) told(p object.PartitionID, changes *command.Changes) {
 	if !t.opts.ReadCommitted {
 		t.print.Told(p, changes)
 	}
 }
 
-// noteRead notes that an object was read, and what was used of it.
+// noteRead adds an object, and the columns of it that were used, to the read set.
 func (t *Transaction) noteRead(table *catalog.Table, it *item, revision object.Revision, used command.Used) error {
 	if it.own {
 		return nil
@@ -365,27 +367,29 @@ func (t *Transaction) noteRead(table *catalog.Table, it *item, revision object.R
 	return t.full()
 }
 
-// noteRange notes that key ranges were read; false where they were read before, and
-// have changed.
+// noteRange adds key ranges to the read set. It returns false if they were read before and have changed.
 func (t *Transaction) noteRange(table *catalog.Table, r *footprint.Range, whole bool) bool {
 	return t.opts.ReadCommitted || t.print.Use(table) && t.print.AddRange(r, whole)
 }
 
-// learn takes what a partition said of objects that were read before.
+// learn applies a partition's redirects to the objects in the read/write set.
 func (t *Transaction) learn(redirects []command.Redirect) {
 	for _, r := range redirects {
 		t.print.Follow(r.ID, footprint.Place{Location: r.Location, Arriving: true})
 	}
 }
 
-// finishRead is called when a statement has read: it sees to it that everything that was read is of one state. parts
-// were read at one instant, and told what has changed, or nothing has changed there until then.
+// finishRead validates, after a read, that all reads of the transaction are from one consistent state. parts lists
+// the partitions that are up to date as of this read, because they reported their changes or are known to have
+// none.
 func (t *Transaction) finishRead(ctx context.Context, f *facts, parts []object.PartitionID) error {
 	_, err := t.findMoment(ctx, f, parts)
 	return err
 }
 
-// findMoment is finishRead for who reads on at the instant of parts. later says that what was read before may have been different then.
+// advanceReadView is like finishRead, for a caller that keeps reading at the same instant. later is true if the
+// reads could only be validated at a later instant, so earlier reads may have been different at the caller's
+// instant.
 func (t *Transaction) findMoment(ctx context.Context, f *facts, parts []object.PartitionID) (later bool, err error) {
 	if err := t.keep(ctx); err != nil || t.opts.ReadCommitted {
 		return false, err
@@ -397,8 +401,9 @@ func (t *Transaction) findMoment(ctx context.Context, f *facts, parts []object.P
 	return later, err
 }
 
-// finishJob is finishRead of what a job has read in some groups; it notes what the directory knew nothing of. Other partitions are
-// not asked where one has answered, and nothing of its answer is newer than all that was read before. For standing see guarded.
+// finishPointRead is like finishRead, for objects that were read by id. It also adds the ids without a location to
+// the read set. Other partitions are not contacted if a single partition answered and its data is no newer than the
+// transaction's read view. For standing, see fullyLockedPartitions.
 func (t *Transaction) finishJob(ctx context.Context, j *job, groups []group, standing command.LockGrant) error {
 	for i := range j.items {
 		if err := look(ctx, i); err != nil {

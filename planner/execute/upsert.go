@@ -11,8 +11,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// inTurns writes the rows of an INSERT ... ON CONFLICT: as a rule all at once. PostgreSQL goes row by row, so a row that
-// meets the same one as a row before it has to wait until that is written, which may free the key.
+// writeInPasses writes the rows of INSERT ... ON CONFLICT, usually in a single pass. PostgreSQL processes rows one
+// by one. A row that conflicts with the same row as an earlier one therefore waits for the next pass, because the
+// earlier write may free the key.
 func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 	e, rest := in.e, in.made
 	done, err := in.nextTurn(ctx, c)
@@ -38,7 +39,7 @@ func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 		if e.affected, rest = affected, rest[done:]; len(rest) == 0 {
 			return nil
 		}
-		// The rows that are looked at in vain are no more than twice those that are written.
+		// Limit the pass, so that at most twice as many rows are examined in vain as are written.
 		*in = insertion{e: e, n: n, made: rest[:min(2*done, len(rest))], arbitrated: in.arbitrated, notice: in.notice}
 		if done, err = in.nextTurn(ctx, c); err != nil {
 			return err
@@ -46,7 +47,8 @@ func (in *insertion) inTurns(ctx context.Context, c *constraints) error {
 	}
 }
 
-// nextTurn leaves in made what can be written at once, and returns for how many of its rows that stands.
+// nextPass reduces newRows to the rows that can be written together, and returns the number of input rows that this
+// pass consumes.
 func (in *insertion) nextTurn(ctx context.Context, c *constraints) (int, error) {
 	if in.arbitrated {
 		return in.arbitrate(ctx, c)
@@ -58,14 +60,15 @@ func (in *insertion) nextTurn(ctx context.Context, c *constraints) (int, error) 
 	return len(in.made), nil
 }
 
-// rewritten reports whether a row meets one that another turn or part of the statement has created or updated.
+// rewritten reports whether a row conflicts with one that another pass or another part of the same statement has
+// created or updated.
 func (e *Execution) rewritten(row plan.Created) bool {
 	o := e.tx.print.Object(row.ID)
 	return e.tx.print.Rewritten(o) && o.Kind == command.EffectPut
 }
 
-// upsert carries out an INSERT ... ON CONFLICT DO UPDATE that may give rows other keys, and so take them to other groups. It
-// finds those that are there, updates them as an UPDATE does, and creates the others.
+// upsert executes an INSERT ... ON CONFLICT DO UPDATE that may change primary keys, and so move rows to other
+// placement groups. It looks up the existing rows, updates them as UPDATE does, and creates the others.
 func (in *insertion) upsert(ctx context.Context) error {
 	e, n, t := in.e, in.n, in.n.Table
 	ids := make([]object.ID, len(in.made))
@@ -88,7 +91,7 @@ func (in *insertion) upsert(ctx context.Context) error {
 	}
 	found := &foundRows{e: e, m: &m, seen: map[object.ID]struct{}{}}
 	var missing []plan.Created
-	var order []bool // of what is returned: whether the row is a new one
+	var order []bool // for each returned row, whether it was inserted
 	for _, row := range in.made {
 		have := there[row.ID]
 		if have == nil {
@@ -102,7 +105,7 @@ func (in *insertion) upsert(ctx context.Context) error {
 		for n, i := range columns {
 			was[i] = have[len(t.PrimaryKey)+n]
 		}
-		end := e.tx.print.Past() // queries in what is set do not see what the statement writes
+		end := e.tx.print.Past() // subqueries in SET do not see the statement's own writes
 		updated, err := n.Updated(&e.env, was, row.Values)
 		end()
 		if err != nil {
@@ -139,9 +142,9 @@ func (in *insertion) upsert(ctx context.Context) error {
 	return nil
 }
 
-// upserted are the rows of RETURNING in the order of the statement's.
+// upsertReturningRows interleaves the RETURNING rows of inserted and updated rows in statement order.
 type upserted struct {
-	order   []bool // whether the next one was created
+	order   []bool // for each remaining row, whether it was inserted
 	updated [][]datum.Datum
 	created operator.Rows
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/footprint"
 )
 
-// maxValidations bounds the rounds of questions before a snapshot is taken.
+// maxValidations limits the rounds of validation before falling back to a snapshot.
 const maxValidations = 5
 
-// validate sees to it that there was a moment at which everything that the transaction has read was as it
-// was when it was read: then all is of one state. held are partitions that have just been read, at one instant.
+// validate proves that there was one instant at which all reads of the transaction were valid. held lists the
+// partitions that have just been read at a common instant.
 //
-// That instant is the moment, if the others say that what was read there has not changed since. Where
-// something has changed, and is found to be as it was read all the same, it may have been different then: the
-// moment is when it was compared, and the others are asked once more. (An object with the same revision was
-// never different.) Of what had no location the oracle is asked before the partitions, and its answer is the moment.
-// later says that the moment is not the instant of held.
+// That instant qualifies if the other partitions report no relevant changes. If data has changed but compares equal
+// to the earlier read, it may have differed in between. The candidate instant then moves to the time of the
+// comparison, and the other partitions are asked again. (An object with an unchanged revision never differed.) For
+// ids without a location, the oracle is asked before the partitions, and the time of its answer is the candidate
+// instant. later is true if the proven instant is not the one at which held was read.
 func (t *Transaction) validate(ctx context.Context, f *facts, held []object.PartitionID) (later bool, err error) {
 	doubt := t.print.InDoubt()
 	if doubt {
@@ -47,7 +47,7 @@ func (t *Transaction) validate(ctx context.Context, f *facts, held []object.Part
 	return true, t.compareAtOnce(ctx, f)
 }
 
-// compare asks partitions what has changed, and compares what may have.
+// compare asks partitions for their changes, and compares the reads that these may affect.
 func (t *Transaction) compare(ctx context.Context, f *facts, u *footprint.Unproven) error {
 	p, err := t.propose(ctx, f, u.Objects, u.Ranges, false)
 	if err != nil {
@@ -65,7 +65,7 @@ func (t *Transaction) compare(ctx context.Context, f *facts, u *footprint.Unprov
 		for i := range shares {
 			questions[i].Part = shares[i].Part
 		}
-		at := make([]int, len(u.Partitions)) // their questions
+		at := make([]int, len(u.Partitions)) // index in questions for each of u.Partitions
 		for n, p := range u.Partitions {
 			i := slices.IndexFunc(shares, func(s command.Share) bool { return s.Partition == p })
 			if i < 0 {
@@ -91,7 +91,7 @@ func (t *Transaction) compare(ctx context.Context, f *facts, u *footprint.Unprov
 	}
 }
 
-// compareAtOnce compares all that was read with the state of one instant.
+// compareInSnapshot compares the whole read set with one snapshot.
 func (t *Transaction) compareAtOnce(ctx context.Context, f *facts) error {
 	p, err := t.propose(ctx, f, t.print.Objects(), t.print.Ranges(), false)
 	if err != nil {
@@ -132,7 +132,7 @@ func (t *Transaction) compareAtOnce(ctx context.Context, f *facts) error {
 	}
 }
 
-// validateIn compares a part with a snapshot, by a read of nothing.
+// validateIn compares one partition's part of the read set with a snapshot, using a read without targets.
 func validateIn(ctx context.Context, snapshot Snapshot, s *command.Share) (*command.Validation, error) {
 	if len(s.Part.Tables) == 0 {
 		return &command.Validation{}, nil
@@ -157,10 +157,10 @@ func votesOf(answers []*command.Validation) []*command.Vote {
 	return votes
 }
 
-// maxShort bounds the objects that are compared in less time than another goroutine needs to begin.
+// maxInlineObjects is the number of objects that can be compared in less time than it takes to start a goroutine.
 const maxShort = 16
 
-// ask has partitions compare, in parallel unless that is done at once.
+// validateParts calls compare for each part. The calls run in parallel, except for small parts of local partitions.
 func (t *Transaction) ask(ctx context.Context, shares []command.Share, compare func(context.Context, int) (*command.Validation, error)) ([]*command.Validation, error) {
 	answers, errs := make([]*command.Validation, len(shares)), make([]error, len(shares))
 	one := func(i int) {
@@ -173,7 +173,7 @@ func (t *Transaction) ask(ctx context.Context, shares []command.Share, compare f
 	for i := range shares {
 		s := &shares[i]
 		short := len(s.Part.Effects) <= maxShort && len(s.Part.Ranges) == 0
-		if short && t.x.deps.Partitions.Near(s.Partition) || i == len(shares)-1 { // the caller would only wait
+		if short && t.x.deps.Partitions.Near(s.Partition) || i == len(shares)-1 { // run the last part inline, since the caller would only wait
 			here = append(here, i)
 			continue
 		}

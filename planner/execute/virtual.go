@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/planner/status"
 )
 
-// virtualRows is the stream of a table in schema ssmr, or of a sequence. Its rows are made when the
-// first one is wanted.
+// virtualRows returns the rows of a table in schema ssmr, or of a sequence. They are computed on the first call of
+// Next.
 type virtualRows struct {
 	e     *Execution
 	table *plan.VirtualTable
@@ -42,7 +42,7 @@ func (r *virtualRows) Close() {
 	}
 }
 
-// TableSizes counts the objects of tables, and their bytes, as far as partitions tell.
+// TableSizes returns the number of objects and bytes of each table, as reported by the partitions.
 func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	if x.deps.Status == nil {
 		return nil, nil
@@ -50,7 +50,8 @@ func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Si
 	return x.deps.Status.TableSizes(ctx)
 }
 
-// Contention tells which tables and rows transactions have locked, and whom they wait for.
+// Contention returns the table and row locks that transactions hold, and the transactions that they are waiting
+// for.
 func (x *Executor) Contention(ctx context.Context) (pgcatalog.Contention, error) {
 	if x.deps.Status == nil {
 		return pgcatalog.Contention{}, nil
@@ -58,7 +59,7 @@ func (x *Executor) Contention(ctx context.Context) (pgcatalog.Contention, error)
 	return status.Contention(ctx, x.deps.Status)
 }
 
-// virtual makes the rows of a table in schema ssmr.
+// virtual computes the rows of a table in schema ssmr.
 func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum.Datum, error) {
 	if t.Kind == plan.StatementsTable && e.settings.Catalog != nil {
 		return status.StatementRows(e.settings.Catalog()), nil
@@ -73,7 +74,7 @@ func (e *Execution) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datu
 	return status.Rows(ctx, t, e.x.deps.Status, snap, e.actor(), e.sessions)
 }
 
-// sessions are those of all nodes, as far as anybody tells.
+// sessions returns the sessions of all nodes that respond.
 func (e *Execution) sessions() ([]pgcatalog.Activity, error) {
 	if e.settings.Catalog == nil || e.settings.Catalog().Sessions == nil {
 		return nil, nil

@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// waiter spaces attempts out: each pause is about twice as long as the one
-// before, with jitter, up to 100 ms each (or most) and its patience in all.
+// retryBackoff implements exponential backoff with jitter. Each pause is limited to about 100 ms (or pauseLimit),
+// and their sum to budget.
 type waiter struct {
 	patience time.Duration
 	rand     func() uint64
 	waited   time.Duration
 	last     time.Duration
-	most     time.Duration // of one pause; 0: longestPause
-	// wanted says that there is a reason to wait before the next attempt.
+	most     time.Duration // limit for one pause; 0 means maxPause
+	// shouldWait is set if the next attempt should be preceded by a pause.
 	wanted bool
 }
 
 const (
 	firstPause   = 500 * time.Microsecond
 	longestPause = 100 * time.Millisecond
-	// transitPause is the longest one of a statement over key ranges that waits for moves
-	// to be over: it has to come upon a moment between two of them.
+	// transitPause is the longest pause for a range statement that is waiting for moves to finish. It is short
+	// because the statement has to hit a gap between two moves.
 	transitPause = 5 * time.Millisecond
 )
 
-// pause waits if that is wanted. It fails when ctx ends, and when patience is at
-// its end; why says what was waited for.
+// pause sleeps if shouldWait is set. It fails if ctx ends or the retry budget is exhausted. why describes the
+// reason for waiting in the error message.
 func (w *waiter) pause(ctx context.Context, why string) error {
 	if !w.wanted {
 		return nil
@@ -42,7 +42,7 @@ func (w *waiter) pause(ctx context.Context, why string) error {
 	return sleep(ctx, d)
 }
 
-// sleep waits, or returns why ctx ended.
+// sleep waits for d. If ctx ends first, it returns the context's cause.
 func sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -10,16 +10,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// writing is what a statement writes: objects by their ids (the job's items), or
-// key ranges in all partitions. It takes effect as a whole, or not at all: objects of
-// one partition by one command there, others by a transaction (transact), and inside of a
-// session's transaction when that commits (compute).
+// writeOperation is an atomic write to one table, addressed by object ids (the router's items) or by key ranges. It
+// is a single command if it affects one partition, and otherwise a distributed transaction (transact). Inside a
+// Transaction it is buffered until commit (evaluateInTxn).
 type writing struct {
 	job
-	cmd      command.Write // what is the same for all partitions
-	lockTime time.Duration // that it may wait for locks
-	ranges   keyRanges     // in place of items
-	placer   placer        // of objects that are created and live nowhere; nil: their home is where the key says
+	cmd      command.Write // the fields of the command that are the same for all partitions
+	lockTime time.Duration // limit for lock waits; 0 means no limit
+	ranges   keyRanges     // used instead of items for a write by key range
+	placer   placer        // places new objects; nil if their key determines their partition
 
 	affected   int64
 	output     output
@@ -28,35 +27,35 @@ type writing struct {
 	single     singleWrite
 }
 
-// keyRanges are what a write searches for its objects.
+// keyRanges holds the key ranges in which a write searches for its objects.
 type keyRanges struct {
-	spans []command.Span     // nil: the objects are named
-	home  object.PartitionID // of all objects in spans, where cmd.Home
+	spans []command.Span     // nil if the objects are addressed by id
+	home  object.PartitionID // home partition of all objects in spans; valid if cmd.Home is set
 }
 
-// singleWrite is room for the write of one object, so that it allocates nothing.
+// singleWriteBuffers provides backing arrays, so that a write of one object needs no allocation.
 type singleWrite struct {
 	group  [1]group
 	target [1]command.Target
 }
 
-// placer finds places for the objects of a create.
+// objectPlacer assigns locations to objects that are being created.
 type placer interface {
-	// assignPlaces gives the items that which selects, count of them, a location.
+	// assignPlaces assigns a location to each item that satisfies which. count is the number of such items.
 	assignPlaces(ctx context.Context, count int, which func(*item) bool) error
-	// foundAtOnce tries to place and create all items at once. Where it has not done so nothing has happened.
+	// tryAtomicCreate tries to place and create all items in one step. If done is false, nothing was written.
 	foundAtOnce(ctx context.Context) (done bool, err error)
 }
 
-// prepare makes the write of a table's objects ready, by their ids or, where the caller sets ranges, by these.
+// prepare initializes a write of the given ids, or of key ranges if the caller sets w.ranges.
 func (w *writing) prepare(ctx context.Context, e *Execution, t *catalog.Table, kind command.WriteKind, p *plan.Program, ids []object.ID) error {
 	w.lockTime, w.output.held = e.settings.LockTimeout, &e.held
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, Program: p.Encoded, Context: e.context(p)}
 	return w.begin(ctx, e.x, e.facts, e.tx, t, ids)
 }
 
-// finish does what comes behind a write that was carried out. others are rows that the statement has changed by
-// other writes. c may be nil.
+// finish enforces constraints, sets the affected row count and queues relocations after a write. others lists rows
+// that the statement changed through other writes. c may be nil.
 func (w *writing) finish(ctx context.Context, e *Execution, c *constraints, others []rowChange) error {
 	if c != nil {
 		changes, err := c.changes(ctx, w)
@@ -72,7 +71,7 @@ func (w *writing) finish(ctx context.Context, e *Execution, c *constraints, othe
 	return nil
 }
 
-// run carries the write out.
+// run executes the write, or buffers it if there is a transaction.
 func (w *writing) run(ctx context.Context) error {
 	if w.tx != nil {
 		return w.compute(ctx)
@@ -85,12 +84,12 @@ func (w *writing) run(ctx context.Context) error {
 	return w.overItems(ctx)
 }
 
-// overItems carries out a write of named objects, in as many rounds as it takes to find them.
+// writeByIDs executes a write of objects addressed by id, in as many rounds as it takes to locate them.
 func (w *writing) overItems(ctx context.Context) error {
 	var pinned []object.ID
 	defer func() {
 		if len(pinned) > 0 {
-			w.x.deps.Directory.Release(pinned) // the oracle keeps what exists
+			w.x.deps.Directory.Release(pinned) // the oracle keeps the entries of objects that exist
 		}
 	}()
 	if w.placer != nil {
@@ -131,10 +130,10 @@ func (w *writing) overItems(ctx context.Context) error {
 	}
 }
 
-// certain reports whether one partition's answer to a single command decides for all
-// objects of the statement: there is one, or all are to be created, or their home tells.
-// An object that is absent where the oracle said may have moved on since, and the
-// others would be written then; as a part of a transaction it is refused.
+// singleCommandSuffices reports whether a plain command to one partition is atomic for all objects of the write.
+// That holds for a single object, for creates, and for objects that are addressed at their home partition.
+// Otherwise an object may have moved since the oracle located it, and a plain command would still write the others.
+// A transaction is rejected as a whole in that case.
 func (w *writing) certain() bool {
 	if len(w.items) == 1 || w.cmd.Kind == command.Create {
 		return true
@@ -147,7 +146,7 @@ func (w *writing) certain() bool {
 	return true
 }
 
-// everywhere is a group for each partition: for key ranges.
+// allPartitionBatches returns one batch without items for each partition, for a write by key range.
 func (w *writing) everywhere() []group {
 	groups := make([]group, 0, len(w.snap.Partitions))
 	for i := range w.snap.Partitions {
@@ -157,7 +156,7 @@ func (w *writing) everywhere() []group {
 	return groups
 }
 
-// place finds out where the items are to be written.
+// place determines the partition in which each item is written.
 func (w *writing) place(ctx context.Context) error {
 	if w.placer == nil {
 		err := w.locate(ctx)
@@ -166,8 +165,8 @@ func (w *writing) place(ctx context.Context) error {
 		}
 		return err
 	}
-	// The items of a create that have no location are given one. What is in doubt
-	// is asked for in the same way: the location that stands is the answer.
+	// Assign a location to each new object that has none. Items with an unconfirmed location are included, because
+	// the oracle returns the existing location if there is one.
 	missing := 0
 	var old []int
 	for i := range w.items {
@@ -204,10 +203,10 @@ func (w *writing) place(ctx context.Context) error {
 	return w.placer.assignPlaces(ctx, missing, func(it *item) bool { return it.part == 0 || it.doubt })
 }
 
-// confirmOld asks the oracle about items (by index) of a create whose cached location is
-// older than the descriptor: it may be of a time when the table was static, and the
-// directory have no entry. Those that it has one of exist, as a rule, and no policy is
-// asked about them. It returns how many these are.
+// confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
+// descriptor. Such a location may date from when the table was static, so the directory may have no entry. Items
+// that do have an entry usually exist, and the policy is not asked about them. It returns the number of these
+// items.
 func (w *writing) confirmOld(ctx context.Context, at []int) (found int, err error) {
 	ids := make([]object.ID, len(at))
 	for n, i := range at {
@@ -226,9 +225,9 @@ func (w *writing) confirmOld(ctx context.Context, at []int) (found int, err erro
 	return found, nil
 }
 
-// pin gives ids that live nowhere a location, where the statement also means objects
-// that do: all are to be seen at one instant, and the absence of an object can be seen
-// only where it would be. It appends them to pinned, also where it fails: they are to be released.
+// assignTemporaryLocations assigns a location to ids that have none, if the write also addresses objects that do.
+// All objects must be seen at one instant, and only a partition can verify that an object is absent. The ids are
+// appended to pinned even on failure, and the caller must release them.
 func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, error) {
 	var nowhere []int
 	live := false
@@ -261,7 +260,7 @@ func (w *writing) pin(ctx context.Context, pinned []object.ID) ([]object.ID, err
 	return pinned, err
 }
 
-// writePart has one partition execute the statement.
+// writePart executes the write as a single command in one partition.
 func (w *writing) writePart(ctx context.Context, g group) error {
 	cmd := &w.cmd
 	if len(w.items) == 1 {
@@ -290,27 +289,27 @@ func (w *writing) writePart(ctx context.Context, g group) error {
 	return w.take(ctx, g, result)
 }
 
-// part is the command for one partition of several, or for several objects.
+// commandFor builds the command for one batch.
 func (w *writing) part(ctx context.Context, g group) (*command.Write, error) {
 	part := w.cmd
 	part.Context.Reseed(uint64(g.part))
 	if part.Spans = w.ranges.spans; w.ranges.spans != nil {
 		return &part, nil
 	}
-	part.Context.Reseed(uint64(g.at[0])) // a partition may be asked in pieces
+	part.Context.Reseed(uint64(g.at[0])) // a partition may receive several batches
 	part.Targets = make([]command.Target, len(g.at))
 	for n, i := range g.at {
 		if err := look(ctx, n); err != nil {
 			return nil, err
 		}
 		part.Targets[n] = w.items[i].Target
-		// Nothing may be done to the others where one is not where it is believed to be.
+		// If one object is not at its cached location, the others must not be written.
 		part.Targets[n].Unsure = w.cmd.Kind != command.Create && w.items[i].from == plan.FromCache && !w.items[i].own
 	}
 	return &part, nil
 }
 
-// take notes what a partition has executed.
+// recordResult records the result of a write that a partition has executed.
 func (w *writing) take(ctx context.Context, g group, result *command.Result) error {
 	w.f.wrote(g, result)
 	w.release(g, result)

@@ -1,7 +1,7 @@
 package settings
 
-// accepted are parameters of PostgreSQL that clients set, and that change nothing here: ssmr plans
-// by other rules, and has its own log.
+// ignoredSettings are PostgreSQL parameters that clients may set but that have no effect, because ssmr has its own
+// planner and its own logging.
 var accepted = []Setting{
 	{Name: "client_connection_check_interval", kind: intSetting, Boot: "0", unit: "ms", max: maxInt},
 	{Name: "commit_delay", kind: intSetting, Boot: "0", max: 100000},

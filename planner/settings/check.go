@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// SplitNames reads names with commas between them, as in search_path: folded to lower case unless
-// they are quoted. It reports false where the list is malformed.
+// SplitNames parses a comma-separated list of identifiers, such as search_path. Unquoted names are folded to lower
+// case. It reports false if the list is malformed.
 func SplitNames(list string) (names []string, ok bool) {
 	rest := strings.TrimSpace(list)
 	if rest == "" {
@@ -33,7 +33,7 @@ func SplitNames(list string) (names []string, ok bool) {
 	}
 }
 
-// checkNames accepts a list of names.
+// checkNames validates a comma-separated list of identifiers.
 func checkNames(s *Setting, value string) (string, error) {
 	if _, ok := SplitNames(value); !ok {
 		return "", s.invalid(value).WithDetail("List syntax is invalid.")
@@ -41,10 +41,9 @@ func checkNames(s *Setting, value string) (string, error) {
 	return value, nil
 }
 
-// checkEncoding accepts the one encoding that there is, and SQL_ASCII, with which
-// PostgreSQL converts nothing either: psql asks for it where no locale is set.
-// Like PostgreSQL it looks at letters and digits alone; asyncpg sends 'utf-8' with
-// the quotes.
+// checkEncoding validates client_encoding. It accepts UTF8, the only supported encoding. It also accepts SQL_ASCII,
+// which psql requests if no locale is set and for which PostgreSQL does no conversion either. Like PostgreSQL, it
+// compares only letters and digits, because asyncpg sends 'utf-8' including the quotes.
 func checkEncoding(s *Setting, value string) (string, error) {
 	switch strings.Map(encodingLetter, value) {
 	case "utf8", "unicode":
@@ -57,7 +56,8 @@ func checkEncoding(s *Setting, value string) (string, error) {
 	return "", s.invalid(value)
 }
 
-// encodingLetter is what counts of a letter in the name of an encoding; -1: nothing.
+// encodingLetter normalizes a character of an encoding name for strings.Map. It lower-cases letters, keeps digits
+// and returns -1 for all other characters.
 func encodingLetter(r rune) rune {
 	switch {
 	case r >= 'A' && r <= 'Z':
@@ -68,7 +68,8 @@ func encodingLetter(r rune) rune {
 	return -1
 }
 
-// checkDateStyle reads "ISO, DMY" and the like. What is not said is left out: the session keeps what it has.
+// checkDateStyle parses a DateStyle value such as "ISO, DMY". If the value omits the style or the field order, so
+// does the result. See CompleteDateStyle.
 func checkDateStyle(s *Setting, value string) (string, error) {
 	style, order := "", ""
 	conflict := false
@@ -119,7 +120,7 @@ func joinDateStyle(style, order string) string {
 	return style + ", " + order
 }
 
-// CompleteDateStyle takes from the old DateStyle what a new one does not say.
+// CompleteDateStyle fills in a missing style or field order in a DateStyle value from the old value.
 func CompleteDateStyle(value, old string) string {
 	if value == "" || strings.Contains(value, ", ") {
 		return cmp.Or(value, old)
@@ -134,7 +135,7 @@ func CompleteDateStyle(value, old string) string {
 	return joinDateStyle(style, order)
 }
 
-// checkTimeZone reads the name of a time zone, or a number of hours east of UTC.
+// checkTimeZone parses a time zone name, an interval, or a number of hours east of UTC.
 func checkTimeZone(s *Setting, value string) (string, error) {
 	name := value
 	if span, ok := strings.CutPrefix(strings.ToLower(value), "interval"); ok {
@@ -155,7 +156,7 @@ func checkTimeZone(s *Setting, value string) (string, error) {
 	return name, nil
 }
 
-// zoneOfInterval is zoneOfOffset for the text of an interval of a type.
+// zoneOfInterval parses text as an interval of type t and returns the name of the time zone with that offset.
 func zoneOfInterval(text string, t datum.Type) (string, error) {
 	d, err := datum.ParseText(text, t, nil)
 	if err != nil {
@@ -169,8 +170,7 @@ func zoneOfInterval(text string, t datum.Type) (string, error) {
 	return zoneOfOffset(time.Duration(span.Micros) * time.Microsecond), nil
 }
 
-// zoneOfOffset names the zone at an offset east of UTC as PostgreSQL does:
-// "<+02>-02".
+// zoneOfOffset returns PostgreSQL's name for the time zone at an offset east of UTC, for example "<+02>-02".
 func zoneOfOffset(d time.Duration) string {
 	sign, reverse := "+", "-"
 	if d < 0 {
@@ -197,7 +197,7 @@ func pad2(n int) string {
 	return strconv.Itoa(n)
 }
 
-// DateStyle is the style of a DateStyle.
+// DateStyle returns the output style in a value of the DateStyle parameter.
 func DateStyle(style string) datum.DateStyle {
 	switch name, _, _ := strings.Cut(style, ","); name {
 	case "SQL":
@@ -210,7 +210,7 @@ func DateStyle(style string) datum.DateStyle {
 	return datum.DateISO
 }
 
-// DateOrder is the order of a DateStyle.
+// DateOrder returns the field order in a value of the DateStyle parameter.
 func DateOrder(style string) datum.DateOrder {
 	switch {
 	case strings.HasSuffix(style, "DMY"):
@@ -221,7 +221,7 @@ func DateOrder(style string) datum.DateOrder {
 	return datum.MDY
 }
 
-// IntervalStyle is the style that an IntervalStyle names.
+// IntervalStyle converts a value of the IntervalStyle parameter to a datum.IntervalStyle.
 func IntervalStyle(style string) datum.IntervalStyle {
 	switch style {
 	case "postgres_verbose":

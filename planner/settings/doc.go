@@ -1,3 +1,4 @@
-// Package settings knows the run-time parameters of sessions: what SET, SHOW and pg_settings say of them, which values
-// they take, and how these are written. What a session has set is kept by the session.
+// Package settings defines the run-time parameters of sessions. It describes them for SET, SHOW and pg_settings,
+// validates their values and formats them for display. It holds no session state: each session stores the values
+// that it has set.
 package settings

@@ -1,7 +1,7 @@
 package settings
 
-// ofServer are parameters of PostgreSQL's server that tools read. Each says what holds of ssmr, and no session
-// changes it. The node gives those their values that follow from its configuration.
+// serverSettings are PostgreSQL server parameters that tools read. Their values describe ssmr, and sessions cannot
+// change them. The node overrides those that depend on its configuration.
 var ofServer = []Setting{
 	{Name: "archive_mode", kind: enumSetting, Boot: "off", options: []string{"always", "on", "off"}, About: "Shows that no log is archived."},
 	{Name: "autovacuum", kind: boolSetting, Boot: "off", About: "Shows that nothing is vacuumed: the store compacts itself."},

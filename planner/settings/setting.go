@@ -13,13 +13,13 @@ import (
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
-// NoRole is the value of the parameter role where nothing was set.
+// NoRole is the value of the role parameter if SET ROLE is not in effect.
 const NoRole = "none"
 
 // ReplicationRole is the parameter that turns triggers off.
 const ReplicationRole = catalog.ReplicationSetting
 
-// kind says how a parameter's values are read.
+// valueKind determines how a parameter's values are parsed.
 type kind uint8
 
 const (
@@ -27,45 +27,45 @@ const (
 	boolSetting
 	intSetting
 	enumSetting
-	listSetting // names with commas between them
+	listSetting // a comma-separated list
 	realSetting
 )
 
-// context says who may change a parameter.
+// settingContext determines how a parameter can be changed, like pg_settings.context.
 type context uint8
 
 const (
 	userContext     context = iota
-	internalContext         // nobody
-	serverContext           // only the server's configuration
-	roleContext             // only superusers, for roles
+	internalContext         // cannot be changed
+	serverContext           // set only in the server's configuration
+	roleContext             // set only by superusers, with ALTER ROLE
 )
 
 // Setting describes a run-time parameter.
 type Setting struct {
-	Name    string // as SHOW writes it
-	Key     string // in lower case, as it is kept by
+	Name    string // name as SHOW displays it
+	Key     string // lower-case name, used as the map key
 	kind    kind
 	context context
-	Report  bool // told to the client when it changes
-	Mode    bool // it is one of the transaction
-	// Identity says that it tells who the session is. RESET ALL leaves it as it is.
+	Report  bool // changes are reported to the client with ParameterStatus
+	Mode    bool // the parameter is a mode of the current transaction
+	// Identity is true for the parameters role and session_authorization. RESET ALL does not reset them.
 	Identity bool
 	Boot     string
 	About    string
-	unit     string // of integers: "ms", "kB" or none
+	unit     string // unit of an integer parameter: "ms", "kB" or empty
 	min      int64
 	max      int64
-	options  []string // of enums
-	// only, if it is not empty, is the one value that is supported.
+	options  []string // allowed values of an enum parameter
+	// onlyValue, if not empty, is the only value that ssmr supports.
 	only string
-	// check reads a value and returns it as SHOW writes it.
+	// check validates a value and returns it as SHOW displays it.
 	check func(s *Setting, value string) (string, error)
 }
 
 const maxInt = 1<<31 - 1
 
-// byKey are the known parameters, by their keys.
+// byKey holds all known parameters, keyed by lower-case name.
 var byKey = index([]Setting{
 	{Name: "application_name", Report: true, About: "Sets the application name to be reported in statistics and logs."},
 	{Name: "array_nulls", kind: boolSetting, Boot: "on", only: "on", About: "Enable input of NULL elements in arrays."},
@@ -82,10 +82,10 @@ var byKey = index([]Setting{
 	{Name: "default_transaction_deferrable", kind: boolSetting, Boot: "off", About: "Sets the default deferrable status of new transactions."},
 	{Name: "default_transaction_isolation", kind: enumSetting, Boot: "read committed", options: isolations, About: "Sets the transaction isolation level of each new transaction."},
 	{Name: "default_transaction_read_only", kind: boolSetting, Report: true, Boot: "off", About: "Sets the default read-only status of new transactions."},
-	{Name: "default_with_oids", kind: boolSetting, Boot: "off", only: "off", About: "Tables have no OIDs; old dumps say so."},
-	{Name: "enable_hashjoin", kind: boolSetting, Boot: "on", About: "Lets tables be joined by hash tables."},
-	{Name: "enable_mergejoin", kind: boolSetting, Boot: "on", About: "Lets tables be joined in the order of their keys."},
-	{Name: "enable_nestloop", kind: boolSetting, Boot: "on", About: "Lets the rows of a table be looked up for those of another."},
+	{Name: "default_with_oids", kind: boolSetting, Boot: "off", only: "off", About: "Tables cannot have OIDs; accepted for compatibility with old dumps."},
+	{Name: "enable_hashjoin", kind: boolSetting, Boot: "on", About: "Enables the planner's use of hash join plans."},
+	{Name: "enable_mergejoin", kind: boolSetting, Boot: "on", About: "Enables the planner's use of merge join plans."},
+	{Name: "enable_nestloop", kind: boolSetting, Boot: "on", About: "Enables the planner's use of nested-loop join plans."},
 	{Name: "escape_string_warning", kind: boolSetting, Boot: "on", About: "Warn about backslash escapes in ordinary string literals."},
 	{Name: "extra_float_digits", kind: intSetting, Boot: "1", min: -15, max: 3, About: "Sets the number of digits displayed for floating-point values."},
 	{Name: "idle_in_transaction_session_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, About: "Sets the maximum allowed idle time between queries, when in a transaction."},
@@ -106,8 +106,8 @@ var byKey = index([]Setting{
 	{Name: "max_connections", kind: intSetting, context: serverContext, Boot: "1000", min: 1, max: maxInt, About: "Shows how many clients a node serves at a time."},
 	{Name: "max_identifier_length", kind: intSetting, context: internalContext, Boot: "63", About: "Shows the maximum identifier length."},
 	{Name: "max_index_keys", kind: intSetting, context: internalContext, Boot: "32", About: "Shows the maximum number of index keys."},
-	{Name: "max_prepared_transactions", kind: intSetting, context: serverContext, Boot: "0", About: "Shows that PREPARE TRANSACTION is refused."},
-	{Name: "pg_stat_statements.max", kind: intSetting, context: internalContext, Boot: strconv.Itoa(usage.MaxStatements), About: "Shows how many statements a node counts."},
+	{Name: "max_prepared_transactions", kind: intSetting, context: serverContext, Boot: "0", About: "Shows that PREPARE TRANSACTION is not supported."},
+	{Name: "pg_stat_statements.max", kind: intSetting, context: internalContext, Boot: strconv.Itoa(usage.MaxStatements), About: "Shows the maximum number of statements that a node tracks."},
 	{Name: "plan_cache_mode", kind: enumSetting, Boot: "auto", options: []string{"auto", "force_generic_plan", "force_custom_plan"}, About: "Controls the planner's selection of custom or generic plan."},
 	{Name: "role", Identity: true, Boot: NoRole, About: "Sets the current role."},
 	{Name: "row_security", kind: boolSetting, Boot: "on", About: "Enable row security."},
@@ -116,15 +116,15 @@ var byKey = index([]Setting{
 	{Name: "server_version", context: internalContext, Report: true, Boot: ServerVersion, About: "Shows the server version."},
 	{Name: "server_version_num", kind: intSetting, context: internalContext, Boot: serverVersionNum, About: "Shows the server version as an integer."},
 	{Name: "session_authorization", Identity: true, Report: true, About: "Sets the session user name."},
-	{Name: ReplicationRole, kind: enumSetting, Boot: "origin", options: []string{"origin", "replica", "local"}, About: "With replica, a superuser's writes neither check foreign keys nor take their actions."},
-	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, About: "Shows the extensions that are at work from the start."},
+	{Name: ReplicationRole, kind: enumSetting, Boot: "origin", options: []string{"origin", "replica", "local"}, About: "If set to replica, a superuser's writes skip foreign key checks and actions."},
+	{Name: "shared_preload_libraries", context: internalContext, Boot: catalog.StatementsExtension, About: "Shows the extensions that are loaded at server start."},
 	{Name: "ssl", kind: boolSetting, context: serverContext, Boot: "off", About: "Enables SSL connections."},
-	{Name: catalog.ShareSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, About: "Share of the catalog's room that the role can have, in percent."},
-	{Name: "ssmr.hint", About: "Text that placement policies are told."},
-	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, About: "How old the answer to a stale read may be."},
-	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, About: "Objects that MOVE moves per second at most; 0: no bound."},
+	{Name: catalog.ShareSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, About: "Sets the percentage of the catalog's capacity that the role may use."},
+	{Name: "ssmr.hint", About: "Sets a text that is passed to placement policies."},
+	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, About: "Sets the maximum age of the data that a stale read may return."},
+	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, About: "Sets the maximum number of objects that MOVE moves per second; 0 means no limit."},
 	{Name: "ssmr.read_consistency", kind: enumSetting, Boot: "strong", options: []string{"strong", "stale"}, About: "Whether reads are linearizable or may be answered by any replica."},
-	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", About: "Whether the options of tables say how they are placed; off for a dump that PostgreSQL is to load."},
+	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", About: "Includes placement in the options of tables; turn it off for a dump that will be restored into PostgreSQL."},
 	{Name: "standard_conforming_strings", kind: boolSetting, Report: true, Boot: "on", only: "on", About: "Causes '...' strings to treat backslashes literally."},
 	{Name: "statement_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, About: "Sets the maximum allowed duration of any statement."},
 	{Name: "synchronize_seqscans", kind: boolSetting, Boot: "on", About: "Enable synchronized sequential scans."},
@@ -141,7 +141,7 @@ var byKey = index([]Setting{
 	{Name: "xmloption", kind: enumSetting, Boot: "content", options: []string{"content", "document"}, About: "Sets whether XML data is to be considered as documents or content fragments."},
 })
 
-// PostgreSQL's version that ssmr answers for.
+// The PostgreSQL version that ssmr reports to clients.
 const (
 	ServerVersion    = "15.0"
 	serverVersionNum = "150000"
@@ -157,7 +157,7 @@ func index(list []Setting) map[string]*Setting {
 	}
 	for i := range accepted {
 		s := accepted[i]
-		s.About = "Accepted, and without effect."
+		s.About = "Accepted for compatibility; has no effect."
 		list = append(list, s)
 	}
 	for i := range list {
@@ -168,17 +168,17 @@ func index(list []Setting) map[string]*Setting {
 	return index
 }
 
-// Of finds a parameter by its key; nil: it has no description.
+// ByKey returns the parameter with the given lower-case name, or nil if it is unknown.
 func Of(key string) *Setting { return byKey[key] }
 
-// All are the parameters by name.
+// All lists all known parameters, sorted by name.
 var All = slices.SortedFunc(maps.Values(byKey), func(a, b *Setting) int { return strings.Compare(a.Key, b.Key) })
 
-// aliases are other names of parameters.
+// aliases maps alternative parameter names to their keys.
 var aliases = map[string]string{"time zone": "timezone", "timezone": "timezone", "names": "client_encoding", "schema": "search_path"}
 
-// Find finds a parameter; nil for one that has no description, which
-// may still be a custom one.
+// Find looks up a parameter by name or alias, ignoring case, and also returns its key. The Setting is nil if the
+// parameter is unknown, in which case it may be a custom parameter.
 func Find(name string) (*Setting, string) {
 	name = strings.ToLower(name)
 	if alias, ok := aliases[name]; ok {
@@ -187,8 +187,8 @@ func Find(name string) (*Setting, string) {
 	return byKey[name], name
 }
 
-// Custom reports whether a name is that of a custom parameter: words with
-// dots between them. "ssmr." is not free to choose.
+// IsCustom reports whether name is valid for a custom parameter, which requires two or more identifiers separated
+// by dots. The prefix "ssmr." is reserved.
 func Custom(name string) bool {
 	parts := strings.Split(name, ".")
 	if len(parts) < 2 || parts[0] == "ssmr" {
@@ -208,7 +208,7 @@ func Custom(name string) bool {
 	return true
 }
 
-// ErrUnknown is the error of a parameter that there is not.
+// ErrUnknown returns the error for an unrecognized parameter.
 func ErrUnknown(name string) error {
 	return pgerror.New(pgerror.UndefinedObject, "unrecognized configuration parameter \"%s\"", name)
 }
@@ -217,7 +217,7 @@ func (s *Setting) invalid(value string) *pgerror.Error {
 	return pgerror.New(pgerror.InvalidParameterValue, "invalid value for parameter \"%s\": \"%s\"", s.Name, value)
 }
 
-// Changeable fails for a parameter that a session cannot change.
+// CheckChangeable returns an error if sessions cannot change the parameter.
 func (s *Setting) Changeable() error {
 	switch s.context {
 	case internalContext:
@@ -231,7 +231,7 @@ func (s *Setting) Changeable() error {
 	return nil
 }
 
-// Describe is the parameter as pg_settings has it, where nobody has set it.
+// Describe returns the parameter's pg_settings row, with its default value.
 func (s *Setting) Describe() pgcatalog.Setting {
 	x := pgcatalog.Setting{
 		Name: s.Name, Value: s.Boot, Unit: s.unit, About: s.About, Category: "Client Connection Defaults",
@@ -245,17 +245,17 @@ func (s *Setting) Describe() pgcatalog.Setting {
 	return x
 }
 
-// HasUnit reports whether its values are amounts of time or memory.
+// HasUnit reports whether the parameter is an amount of time or memory.
 func (s *Setting) HasUnit() bool { return s.unit != "" }
 
-// OfServer reports whether only the node's configuration sets it.
+// ServerOnly reports whether the parameter can be set only in the node's configuration.
 func (s *Setting) OfServer() bool { return s.context == serverContext }
 
-// ForRoles reports whether only ALTER ROLE sets it.
+// AlterRoleOnly reports whether the parameter can be set only with ALTER ROLE.
 func (s *Setting) ForRoles() bool { return s.context == roleContext }
 
-// Read checks a value and returns it as it is kept: integers in the parameter's
-// unit, everything else as SHOW writes it.
+// Normalize validates a value and returns its stored form. Integers are converted to the parameter's base unit.
+// Other values are stored as SHOW displays them.
 func (s *Setting) Read(value string) (string, error) {
 	kept, err := s.parse(value)
 	if err != nil {
@@ -300,7 +300,7 @@ func (s *Setting) parse(value string) (string, error) {
 	return value, nil
 }
 
-// parseBool reads a boolean as PostgreSQL does: unique beginnings will do.
+// parseBool parses a boolean as PostgreSQL does, accepting any unambiguous prefix.
 func parseBool(value string) (b, ok bool) {
 	v := strings.ToLower(value)
 	switch {
@@ -314,7 +314,7 @@ func parseBool(value string) (b, ok bool) {
 	return false, false
 }
 
-// units are those that a value may have.
+// units returns the units that are allowed in the parameter's values.
 func (s *Setting) units() quantity.Units {
 	switch s.unit {
 	case "ms":
@@ -349,8 +349,7 @@ func (s *Setting) readInt(value string) (string, error) {
 	return strconv.FormatInt(n, 10), nil
 }
 
-// Show writes a kept value as SHOW does: integers with the greatest unit that
-// divides them.
+// Show formats a stored value as SHOW displays it. An integer uses the largest unit that divides it evenly.
 func (s *Setting) Show(value string) string {
 	if s.kind != intSetting || s.unit == "" {
 		return value
@@ -371,7 +370,7 @@ func (s *Setting) Show(value string) string {
 	return value
 }
 
-// ForSuperusers reports whether only a superuser may set the parameter, as in PostgreSQL.
+// SuperuserOnly reports whether only a superuser may set the parameter, as in PostgreSQL.
 func (s *Setting) ForSuperusers() bool {
 	switch s.Key {
 	case ReplicationRole, "commit_delay", "deadlock_timeout", "lc_messages", "temp_file_limit":

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// TextOf makes one text of the values of a SET. typeOf finds the type that one is written with.
+// TextOf converts the values of a SET statement to a single string. typeOf resolves the type name in a cast.
 func TextOf(known *Setting, st *ast.Set, typeOf func(ast.TypeName) (datum.Type, error)) (string, error) {
 	if len(st.Values) > 1 && (known == nil || known.kind != listSetting) {
 		return "", pgerror.New(pgerror.InvalidParameterValue, "SET %s takes only one argument", st.Name)

@@ -7,10 +7,10 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// UnknownValues is how many different values a column, or an expression, is taken to have of which nothing is known.
+// DefaultDistinct is the number of distinct values that is assumed for a column or expression without statistics.
 const UnknownValues = 200
 
-// describe notes which descriptor the statistics are of.
+// setDescriptor records the table descriptor that the statistics belong to.
 func (s *Table) describe(t *catalog.Table) {
 	s.ID, s.Schema = t.ID, t.Version
 	for i := range t.Columns {
@@ -20,8 +20,9 @@ func (s *Table) describe(t *catalog.Table) {
 
 func (s *Table) describes(t *catalog.Table) bool { return s.ID == t.ID && s.Schema == t.Version }
 
-// altered is what the statistics say of the table with another descriptor. Columns keep their places until the table is
-// rewritten, which gives it another id; then their names tell. Of one that is new, or has another type, nothing is known.
+// adaptTo returns a copy of the statistics for another descriptor of the same table. Columns are matched by
+// position, or by name if a table rewrite has changed the table's ID. Columns that are new or have changed type are
+// marked Unknown.
 func (s *Table) altered(t *catalog.Table) *Table {
 	out := &Table{Count: s.Count, Columns: make([]Column, len(t.Columns))}
 	out.Rows = make([][]datum.Datum, min(len(s.Rows), maxRowBytes/int(bytesOf(datum.Null))/len(t.Columns)))

@@ -13,35 +13,37 @@ import (
 )
 
 const (
-	// leastSampled is how many rows a table has that is sampled without being asked to.
+	// minAutoSampleRows is the minimum number of rows for a table to be sampled automatically.
 	leastSampled = 10_000
-	// sampledAnew is the share by which a table has grown, or shrunk, when it is sampled again.
+	// resampleFraction is the fraction by which a table must grow or shrink before it is sampled again.
 	sampledAnew = 0.2
-	// samplePause is the shortest time between two samples of one table that nobody has asked for.
+	// minSampleInterval is the minimum time between two automatic samples of the same table.
 	samplePause = 30 * time.Second
-	// sampleTime bounds one of these.
+	// sampleTimeout limits the duration of an automatic sample.
 	sampleTime = time.Minute
-	// maxStatisticsBytes bounds what all statistics take; those that were used least recently go.
+	// maxStatisticsBytes limits the memory of all cached statistics. The least recently used are evicted first.
 	maxStatisticsBytes = 32 << 20
 	maxAnalyzed        = 4096
 )
 
-// Sampler samples a table that has about so many rows. stale says that nobody waits: a somewhat older state will do.
+// Sampler samples a table that has approximately the given number of rows. stale is true for background samples,
+// which may read slightly out-of-date data.
 type Sampler func(ctx context.Context, t *catalog.Table, rows float64, stale bool) (*Table, error)
 
-// Config is what a Cache works with.
+// Config holds the dependencies and settings of a Cache.
 type Config struct {
 	Sample Sampler
-	// Exists reports whether there is a table still. The statistics of others go at the start, and with the next sample.
+	// Exists reports whether a table still exists. The statistics of dropped tables are removed at startup and
+	// after each sample.
 	Exists func(object.OID) bool
-	// Dir is where statistics are kept for the next start; empty: nowhere.
+	// Dir is the directory in which statistics are saved across restarts. If it is empty, they are not saved.
 	Dir    string
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// Cache keeps what a node knows of the values in tables. Each node samples for itself what its own clients
-// join, so nothing of it is in a log.
+// Cache holds a node's table statistics. Each node samples the tables that its own clients join, so statistics are
+// not replicated.
 type Cache struct {
 	cfg   Config
 	files folder
@@ -49,26 +51,26 @@ type Cache struct {
 	life    context.Context
 	stop    context.CancelFunc
 	wait    sync.WaitGroup
-	version atomic.Uint64 // counts the samples
-	slot    chan struct{} // held while a sample is in memory
+	version atomic.Uint64 // incremented after each sample
+	slot    chan struct{} // semaphore that allows only one sample in memory at a time
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	closed bool
 	tables map[object.OID]*analyzed
 	bytes  int64
 	uses   int64
 }
 
-// analyzed is a table and its statistics; nil: there are none yet.
+// cacheEntry is the cached state of one table. Table is nil until the first sample has finished.
 type analyzed struct {
 	*Table
-	later *Table // the same for the descriptor that was asked for last, where that is another one
+	later *Table // Table adapted to the most recently requested descriptor, if that differs
 	used  int64
 	tried time.Time
 	busy  bool
 }
 
-// of is what is known of the table with a descriptor; nil: nothing.
+// forDescriptor returns the statistics adapted to descriptor t, or nil if there are none. a may be nil.
 func (a *analyzed) of(t *catalog.Table) *Table {
 	if a == nil {
 		return nil
@@ -82,7 +84,7 @@ func (a *analyzed) of(t *catalog.Table) *Table {
 	return a.later
 }
 
-// NewCache makes a cache, which is to be closed.
+// NewCache creates a cache and loads the saved statistics. The caller must close it.
 func NewCache(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, files: folder(cfg.Dir), tables: make(map[object.OID]*analyzed), slot: make(chan struct{}, 1)}
 	c.life, c.stop = context.WithCancel(context.Background())
@@ -97,7 +99,7 @@ func NewCache(cfg Config) *Cache {
 	return c
 }
 
-// Close ends what is sampled in the background, and waits for it.
+// Close cancels background sampling and waits for it to stop.
 func (c *Cache) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -106,11 +108,12 @@ func (c *Cache) Close() {
 	c.wait.Wait()
 }
 
-// Version changes when there are new statistics: a plan that rests on older ones is made anew. It is never 0.
+// Version returns a number that changes whenever new statistics are stored, so that plans based on older statistics
+// can be rebuilt. It is never 0.
 func (c *Cache) Version() uint64 { return c.version.Load() }
 
-// Of is what is known of a table that has about so many rows now; nil: nothing. A table of which too little is
-// known is sampled in the background.
+// Get returns the statistics of a table, or nil if there are none. rows is the table's approximate current row
+// count. If the statistics of a large table are missing or out of date, Get starts sampling it in the background.
 func (c *Cache) Of(t *catalog.Table, rows float64) *Table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,27 +135,27 @@ func (c *Cache) Of(t *catalog.Table, rows float64) *Table {
 			ctx, stop := context.WithTimeout(c.life, sampleTime)
 			defer stop()
 			if err := c.Refresh(ctx, t, rows, true); err != nil && c.life.Err() == nil {
-				c.cfg.Logger.Debug("a table could not be sampled", "table", t.Name, "error", err)
+				c.cfg.Logger.Debug("could not sample table", "table", t.Name, "error", err)
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			known.busy = false
 		})
 	}
-	if known.Table == nil || resized && !known.describes(t) { // as after TRUNCATE: a plan for no rows would stay when they have come
+	if known.Table == nil || resized && !known.describes(t) { // for example after TRUNCATE; a plan for an empty table would outlive the reload
 		return nil
 	}
 	return known.of(t)
 }
 
-// Known is Of without a sample.
+// Peek returns the cached statistics of a table, or nil. Unlike Get, it never starts sampling.
 func (c *Cache) Known(t *catalog.Table) *Table {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tables[t.OID].of(t)
 }
 
-// Refresh samples a table now. One is sampled at a time.
+// Refresh samples a table immediately and stores the result. Only one table is sampled at a time.
 func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, stale bool) error {
 	select {
 	case c.slot <- struct{}{}:
@@ -169,12 +172,12 @@ func (c *Cache) Refresh(ctx context.Context, t *catalog.Table, rows float64, sta
 		c.files.remove(table)
 	}
 	if err := c.files.write(t.OID, s); err != nil {
-		c.cfg.Logger.Warn("statistics cannot be kept for the next start", "table", t.Name, "error", err)
+		c.cfg.Logger.Warn("could not save statistics to disk", "table", t.Name, "error", err)
 	}
 	return nil
 }
 
-// keep takes the statistics of a table, and returns the tables that are forgotten for them.
+// store caches the statistics of a table. It returns the tables that it evicted.
 func (c *Cache) keep(t object.OID, s *Table) (gone []object.OID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,7 +215,8 @@ func (c *Cache) keep(t object.OID, s *Table) (gone []object.OID) {
 	return gone
 }
 
-// leastUsed is the table that was used least recently, but for one and those that are being sampled. The caller holds mu.
+// leastRecentlyUsed returns the least recently used table, ignoring the table but and any tables that are being
+// sampled. The caller holds mu.
 func (c *Cache) leastUsed(but object.OID) (oldest object.OID, found bool) {
 	for id, known := range c.tables {
 		if id != but && !known.busy && (!found || known.used < c.tables[oldest].used) {

@@ -1,7 +1,8 @@
-// Package statistics says how the values of a table's columns are spread, as far as a sample of its rows tells: how
-// many there are, which are frequent, how the others lie. Joins are planned by it, and pg_stats shows it. It decides
-// how long a query takes, and never what it answers.
+// Package statistics estimates the distribution of the values in a table's columns from a sample of its rows. For
+// each column it computes the number of distinct values, the most common values and a histogram of the rest. The
+// optimizer uses the statistics to plan joins, and pg_stats displays them. They affect only the speed of a query,
+// never its result.
 //
-// A sample is of runs: rows that are neighbours by key. Of tells values that a run has often because they belong
-// together from those that are frequent in the table.
+// A sample consists of runs of rows with adjacent keys. Compute distinguishes values that merely cluster within a
+// run from values that are common in the whole table.
 package statistics

@@ -13,8 +13,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// folder has a file for each table, named by its oid: a Table as JSON, and a checksum. Files are not synced: one that a
-// crash has damaged is left out. The empty name keeps nothing.
+// statsDirectory is a directory with one file per table, named after the table's OID. Each file contains a Table as
+// JSON, followed by a checksum. Files are not synced, and a file that a crash has damaged is ignored. An empty path
+// disables saving.
 type folder string
 
 func (f folder) path(table object.OID) string {
@@ -34,14 +35,14 @@ func (f folder) write(table object.OID, t *Table) error {
 
 func (f folder) remove(table object.OID) {
 	if f != "" {
-		_ = os.Remove(f.path(table)) // else the next start does it
+		_ = os.Remove(f.path(table)) // on failure, the next startup removes it
 	}
 }
 
-// read returns what can be read, and removes the other files.
+// read returns the statistics from all valid files and removes the damaged files.
 func (f folder) read() map[object.OID]*Table {
 	all := make(map[object.OID]*Table)
-	files, _ := os.ReadDir(string(f)) // there is none before the first sample
+	files, _ := os.ReadDir(string(f)) // the directory does not exist before the first sample
 	for _, file := range files {
 		oid, err := strconv.ParseUint(file.Name(), 10, 32)
 		if err != nil {

@@ -8,15 +8,15 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Table is what is known of a table.
+// Table holds the statistics of a table.
 type Table struct {
 	ID      object.TableID       `json:"id"`
-	Schema  object.SchemaVersion `json:"schema"`  // of the table that was sampled
-	Count   float64              `json:"count"`   // rows that it had
-	Columns []Column             `json:"columns"` // in the order of the table's
-	// Rows are some of the sample, from all over the table.
+	Schema  object.SchemaVersion `json:"schema"`  // descriptor version that was sampled
+	Count   float64              `json:"count"`   // number of rows at the time of the sample
+	Columns []Column             `json:"columns"` // in the same order as the table's columns
+	// Rows is a subset of the sampled rows, spread evenly over the table.
 	Rows [][]datum.Datum `json:"rows"`
-	// Bytes is about what all this takes in memory.
+	// Bytes is the approximate memory size of the statistics.
 	Bytes int64 `json:"bytes"`
 }
 
@@ -30,24 +30,26 @@ func (t *Table) WithoutValues() *Table {
 	return out
 }
 
-// Column is what is known of a column.
+// Column holds the statistics of a column.
 type Column struct {
 	Name string `json:"name"`
-	Type uint32 `json:"type"` // its oid
-	// Unknown says that no values of the column are available: they are withheld (Table.WithoutValues), or the sample
-	// is older than the column. In the second case Distinct is a guess, and Table.Rows have NULL for it.
+	Type uint32 `json:"type"` // OID of the column's type
+	// Unknown is true if no values of the column are available. Either they were removed by Table.WithoutValues, or
+	// the sample is older than the column. In the second case Distinct is a guess, and the column is NULL in
+	// Table.Rows.
 	Unknown bool `json:"unknown"`
 
-	Nulls    float64 `json:"nulls"`    // their share of the rows
-	Width    float64 `json:"width"`    // bytes of the others, mean
-	Distinct float64 `json:"distinct"` // number of different values, without NULL
-	// Common are the most frequent values, with their shares of the rows, the most frequent first.
+	Nulls    float64 `json:"nulls"`    // fraction of the rows that are NULL
+	Width    float64 `json:"width"`    // average size of the non-NULL values, in bytes
+	Distinct float64 `json:"distinct"` // number of distinct non-NULL values
+	// Common lists the most common values in order of decreasing frequency.
 	Common []Common `json:"common"`
-	// Bounds are values in ascending order. Between each two lie as many of the rows that have no common value.
+	// Bounds holds the bounds of an equi-depth histogram, in ascending order. The histogram excludes the values in
+	// Common.
 	Bounds []datum.Datum `json:"bounds"`
 }
 
-// Common is a frequent value.
+// CommonValue is a frequent value and the fraction of rows that have it.
 type Common struct {
 	Value datum.Datum `json:"value"`
 	Share float64     `json:"share"`
@@ -56,21 +58,21 @@ type Common struct {
 const (
 	maxCommon = 50
 	maxBounds = 51
-	// maxRows and maxRowBytes bound Table.Rows.
+	// maxRows and maxRowBytes limit the length and total size of Table.Rows.
 	maxRows     = 1000
 	maxRowBytes = 1 << 20
-	// maxValue bounds the values that are kept of a column, in bytes; others count, and are not shown.
+	// maxValueBytes is the maximum size of a value in Common or Bounds. Larger values are counted but not stored.
 	maxValue = 256
 )
 
-// Sample is some rows of a table.
+// Sample holds sampled rows of a table, as runs of rows with adjacent keys.
 type Sample struct {
 	Runs  [][][]datum.Datum
-	Whole bool // these are all rows
+	Whole bool // the sample contains every row of the table
 }
 
-// Of gathers what a sample says of a table of so many rows and columns. It ends with the error of alive, which is asked
-// now and then.
+// Compute computes statistics from a sample of a table with count rows and the given number of columns. It calls
+// alive periodically and stops if that returns an error.
 func Of(s Sample, count float64, columns int, alive func() error) (*Table, error) {
 	t := &Table{Count: count, Columns: make([]Column, columns)}
 	total := 0
@@ -130,13 +132,13 @@ func (t *Table) keepRows(s Sample, total int) {
 	t.Bytes += size
 }
 
-// occurrence is a value and the run that has it.
+// occurrence is a sampled value and the index of the run that contains it.
 type occurrence struct {
 	value datum.Datum
 	run   int
 }
 
-// group is the occurrences of one value.
+// valueCount counts how often a value occurs in the sample, and in how many runs.
 type group struct {
 	value       datum.Datum
 	count, runs int
@@ -173,8 +175,8 @@ func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
 	c.Width = float64(width) / float64(len(found))
 	c.Distinct = float64(len(groups))
 	if part := float64(total) / max(rows, 1); !whole && part < 1 {
-		// The estimator that PostgreSQL uses (Haas and Stokes, 1998), of runs in place of rows: what a run has
-		// twice is not a sign that the table has few values.
+		// This is the estimator that PostgreSQL uses (Haas and Stokes, 1998), applied to runs instead of rows. A
+		// value that repeats within one run is no evidence that the table has few distinct values.
 		c.Distinct /= 1 - (1-part)*float64(once)/float64(appearances)
 		c.Distinct = min(c.Distinct, max(rows*(1-c.Nulls), 1))
 	}
@@ -183,8 +185,8 @@ func columnOf(found []occurrence, total int, rows float64, whole bool) Column {
 	return c
 }
 
-// takeCommon takes the values that are clearly more frequent than most, or all where there are few. It returns the
-// others.
+// takeCommon fills c.Common with the values that are clearly more frequent than average, or with all repeated
+// values if there are few distinct values. It returns the remaining values.
 func (c *Column) takeCommon(groups []group, total int, whole bool) []group {
 	all := len(groups) <= maxCommon && (whole || c.Distinct < float64(len(groups))*1.1)
 	least := 1.25 * (1 - c.Nulls) * float64(total) / c.Distinct
@@ -230,7 +232,7 @@ func (c *Column) takeBounds(groups []group) {
 	}
 }
 
-// Rest is the share of the rows that have neither NULL nor a common value.
+// NonCommonFraction returns the fraction of rows that are neither NULL nor equal to a value in Common.
 func (c *Column) Rest() float64 {
 	rest := 1 - c.Nulls
 	for _, v := range c.Common {
@@ -239,7 +241,8 @@ func (c *Column) Rest() float64 {
 	return max(rest, 0)
 }
 
-// Each is the share of the rows that have one of the values that are not common; 0 where there are none.
+// NonCommonFrequency returns the average fraction of rows per distinct value that is not in Common. It returns 0 if
+// all values are in Common.
 func (c *Column) Each() float64 {
 	others := c.Distinct - float64(len(c.Common))
 	if others < 0.5 {
@@ -248,7 +251,7 @@ func (c *Column) Each() float64 {
 	return c.Rest() / max(others, 1)
 }
 
-// valueBytes is about how long a value is.
+// valueBytes returns the approximate size of a value's data.
 func valueBytes(v datum.Datum) int64 {
 	switch v.Kind() {
 	case datum.KindText, datum.KindJSON, datum.KindJSONB, datum.KindCIText:
@@ -269,5 +272,5 @@ func valueBytes(v datum.Datum) int64 {
 	return 8
 }
 
-// bytesOf is about what a value takes in memory.
+// memoryBytes returns the approximate memory size of a value, including overhead.
 func bytesOf(v datum.Datum) int64 { return 48 + valueBytes(v) }

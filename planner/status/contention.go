@@ -8,14 +8,15 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// The modes of locks that nodes keep on tables as a whole.
+// Modes of the table-level locks that nodes hold.
 const (
 	AccessShare     = "ACCESS SHARE"
 	AccessExclusive = "ACCESS EXCLUSIVE"
 )
 
-// lockNames say what PostgreSQL calls a mode: where all of a table is locked, what who has locked a row has on its
-// table, and where a row is waited for. Locks that last for a commit are not here.
+// lockNames maps ssmr's lock modes to the names in pg_locks. table is for a lock on a whole table, intention is for
+// the table lock implied by a granted row lock, and row is for a row lock that is being waited for. Locks that are
+// held only during a commit are omitted.
 var lockNames = map[string]struct{ table, intention, row string }{
 	AccessShare:                     {table: "AccessShareLock"},
 	AccessExclusive:                 {table: "AccessExclusiveLock"},
@@ -25,7 +26,7 @@ var lockNames = map[string]struct{ table, intention, row string }{
 	command.ForUpdate.String():      {"ExclusiveLock", "RowExclusiveLock", "AccessExclusiveLock"},
 }
 
-// Contention finds out what pg_locks tells of tables and rows. It leaves PIDs to the caller.
+// Contention returns the table and row locks for pg_locks. The caller must fill in the PIDs field.
 func Contention(ctx context.Context, in Source) (pgcatalog.Contention, error) {
 	c := pgcatalog.Contention{WaitsFor: make(map[object.TransactionID][]object.TransactionID)}
 	locks, err := in.Locks(ctx)
@@ -38,9 +39,9 @@ func Contention(ctx context.Context, in Source) (pgcatalog.Contention, error) {
 			users[l.Table] = append(users[l.Table], l.Transaction)
 		}
 	}
-	granted := make(map[pgcatalog.TableLock]bool) // in all partitions; by locks without Granted
+	granted := make(map[pgcatalog.TableLock]bool) // true if granted in all partitions; keys have Granted unset
 	for _, l := range locks {
-		if l.Mode == AccessExclusive { // a claim is granted when nobody else uses the table
+		if l.Mode == AccessExclusive { // granted only if no other transaction uses the table
 			l.Granted = true
 			for _, user := range users[l.Table] {
 				if user != l.Transaction {
@@ -67,7 +68,8 @@ func Contention(ctx context.Context, in Source) (pgcatalog.Contention, error) {
 	return c, err
 }
 
-// tableLock is a lock as pg_locks has it, but for Granted; false if it is not there.
+// tableLock converts a lock to its pg_locks form, leaving Granted unset. It reports false if pg_locks omits the
+// lock.
 func tableLock(l Lock) (pgcatalog.TableLock, bool) {
 	names, ok := lockNames[l.Mode]
 	lock := pgcatalog.TableLock{Table: l.Table, Transaction: l.Transaction}

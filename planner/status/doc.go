@@ -1,3 +1,4 @@
-// Package status computes the tables of schema ssmr, which show what the cluster is like: its nodes, partitions,
-// moves, locks and so on. A Source finds that out on all nodes; Rows makes a table's rows of it.
+// Package status computes the virtual tables in schema ssmr, which show the state of the cluster: its nodes,
+// partitions, moves, locks and so on. A Source collects the data from all nodes, and Rows converts it to the rows
+// of a table.
 package status

@@ -27,7 +27,7 @@ func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 			text(snap.SchemaName(g.Schema)),
 		}
 		if !actor.MayReadPlacement(g) {
-			row[1], row[8] = datum.Null, datum.Null // key and reason
+			row[1], row[8] = datum.Null, datum.Null // hide the key and the reason
 		}
 		if s.Size != nil {
 			row[4], row[5] = datum.NewInt(s.Size.Objects), datum.NewInt(s.Size.Bytes)
@@ -37,7 +37,8 @@ func groupRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *ca
 	return out, nil
 }
 
-// GroupKey is the values of a group's columns, as texts. t is a table that has the groups.
+// PlacementGroupKey returns the key columns of a placement group as text. t is one of the tables that use the
+// placement group.
 func GroupKey(t *catalog.Table, id object.ID) []string {
 	types := t.KeyTypes()[:t.Placement.Group.Columns]
 	key, err := datum.DecodeKey([]byte(id.Key()), types)
@@ -51,7 +52,7 @@ func GroupKey(t *catalog.Table, id object.ID) []string {
 	return texts
 }
 
-// PlacedRow is a row of SHOW PLACEMENT HISTORY.
+// PlacementHistoryRow returns a row of SHOW PLACEMENT HISTORY.
 func PlacedRow(p *catalog.Placed) []datum.Datum {
 	row := []datum.Datum{
 		datum.TimestampTZOf(p.At), datum.Null, integer(p.To), textOrNull(p.User), textOrNull(p.Policy), textOrNull(p.Version),

@@ -13,19 +13,19 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// jobRows are the rows of ssmr.jobs: indexes and constraints that do not hold all rows yet.
+// jobRows returns the rows of ssmr.jobs, which lists the indexes and constraints that are still being built.
 func jobRows(ctx context.Context, in Source, snap *catalog.Snapshot, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	partitions, err := in.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	unbuilt := make(map[object.OID]int) // partitions, by index
+	unbuilt := make(map[object.OID]int) // for each index, the number of partitions that have not built it
 	for _, p := range partitions {
 		for _, b := range p.Unbuilt {
 			unbuilt[b.Index]++
 		}
 	}
-	building := make(map[uint32]int32) // sessions, by index
+	building := make(map[uint32]int32) // for each index, the PID of the session that is building it
 	list, err := sessions()
 	if err != nil {
 		return nil, err

@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
-// StatementRows are the rows of ssmr.statements, as a session may see them.
+// StatementRows returns the rows of ssmr.statements, with queries hidden if the session may not see them.
 func StatementRows(in *pgcatalog.Source) (out [][]datum.Datum) {
 	databases := in.DatabaseNames()
 	for _, st := range in.Statements() {

@@ -9,143 +9,138 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Source serves the tables of schema ssmr.
+// Source provides the data for the tables in schema ssmr.
 type Source interface {
 	Nodes(ctx context.Context) ([]Node, error)
 	Partitions(ctx context.Context) ([]Partition, error)
-	// Replicas has every replica hashed, those of one partition at the same index of
-	// its log: ascending by partition (0 is the oracle) and node. It is as costly as
-	// reading everything.
+	// Replicas computes a checksum of every replica, using the same log index for all replicas of a partition. The
+	// result is sorted by partition (0 is the oracle) and node. It is as expensive as reading all data.
 	Replicas(ctx context.Context) ([]Replica, error)
-	// TableSizes counts what the partitions hold of each table. A table is missing
-	// where a leader could not be asked.
+	// TableSizes returns the size of each table, summed over all partitions. A table is omitted if a partition's
+	// leader was unreachable.
 	TableSizes(ctx context.Context) (map[object.TableID]Size, error)
-	// Moves returns the moves that the oracle remembers, oldest first.
+	// Moves returns the moves that the oracle still has on record, oldest first.
 	Moves(ctx context.Context) ([]catalog.Move, error)
 	Policies(ctx context.Context) ([]Policy, error)
-	// Transactions returns what the partitions know of transactions that are not
-	// forgotten: a row for each partition and transaction. Partitions whose leader
-	// could not be asked are left out; so they are of Locks.
+	// Transactions returns the transactions that the partitions still track, with one row per partition and
+	// transaction. Partitions whose leader is unreachable are omitted, both here and in Locks.
 	Transactions(ctx context.Context) ([]Transaction, error)
-	// Locks returns the locks that are held or waited for, at most some thousands
-	// for each partition.
+	// Locks returns the locks that are held or awaited, up to a few thousand per partition.
 	Locks(ctx context.Context) ([]Lock, error)
-	// Groups returns the groups of rows that get the most commands, those first: some hundreds.
+	// Groups returns the few hundred placement groups that receive the most commands, busiest first.
 	Groups(ctx context.Context) ([]Group, error)
-	// Counters returns what the nodes that could be asked have counted since they
-	// started.
+	// Counters returns the counters of all reachable nodes, accumulated since each node started.
 	Counters(ctx context.Context) ([]Counter, error)
-	// CacheStats counts what this node's cache did.
+	// CacheStats returns the statistics of this node's location cache.
 	CacheStats() catalog.CacheStats
-	// Self is the name of this node.
+	// Self returns the name of this node.
 	Self() object.NodeID
 }
 
 // Node is a row of ssmr.nodes.
 type Node struct {
 	Node        object.NodeID
-	Address     string // of the cluster port
+	Address     string // address of the cluster port
 	Alive       bool   // as seen from this node
-	Replicas    int    // partitions that it holds a replica of
-	Leads       int    // partitions that it leads, as far as this node knows
+	Replicas    int    // number of partitions that have a replica on the node
+	Leads       int    // number of partitions that the node leads, as seen from this node
 	LeadsOracle bool
-	Version     string    // of ssmr; "" where unknown
-	Started     time.Time // zero where unknown
+	Version     string    // ssmr version; empty if unknown
+	Started     time.Time // zero if unknown
 }
 
 // Partition is a row of ssmr.partitions.
 type Partition struct {
 	Partition object.PartitionID
 	Leader    object.NodeID // "" during an election
-	// Known says that the leader answered; the rest is NULL otherwise.
+	// Known is true if the leader responded. Otherwise the fields below are shown as NULL.
 	Known             bool
 	Size              Size
 	CommandsPerSecond float64
-	Applied           uint64 // index of the last entry that the leader applied
-	// Unbuilt are local indexes that are still to be built there.
+	Applied           uint64 // index of the last log entry that the leader applied
+	// Unbuilt lists the local indexes that the partition has not built yet.
 	Unbuilt []command.BuildIndex
 }
 
 // Replica is a row of ssmr.replicas.
 type Replica struct {
-	Partition object.PartitionID // 0: the oracle
+	Partition object.PartitionID // 0 means the oracle
 	Node      object.NodeID
 	Leads     bool
-	// Known says that the replica answered in time; the rest is NULL otherwise.
+	// Known is true if the replica responded in time. Otherwise Applied, Checksum and Bytes are shown as NULL.
 	Known    bool
-	Applied  uint64 // index of the log that the checksum is of
+	Applied  uint64 // log index at which the checksum was computed
 	Checksum uint64
-	Bytes    int64  // of all keys and values that the checksum is of
-	Error    string // why the replica has stopped, or is no full one yet; empty where it is
+	Bytes    int64  // total size of the keys and values that the checksum covers
+	Error    string // why the replica has stopped or is not a full replica yet; empty if healthy
 }
 
-// Size counts objects and their bytes.
+// Size is a number of objects and their total size in bytes.
 type Size struct {
 	Objects int64
 	Bytes   int64
 }
 
-// Policy is a row of ssmr.policies: a policy as one node has it.
+// PlacementPolicy is a row of ssmr.policies. It describes the state of one placement policy on one node.
 type Policy struct {
 	Node    object.NodeID `json:"node"`
 	Name    string        `json:"name"`
-	Kind    string        `json:"kind"` // builtin, plugin
+	Kind    string        `json:"kind"` // "builtin" or "plugin"
 	Static  bool          `json:"static"`
-	Program string        `json:"program"` // of a plugin, as are all that follow
-	Version string        `json:"version"` // as it says itself
+	Program string        `json:"program"` // this and the following fields apply to plugins
+	Version string        `json:"version"` // version that the plugin reports
 	SHA256  string        `json:"sha256"`
-	State   string        `json:"state"` // ready, starting, failed
-	Error   string        `json:"error"` // "" where there is none
-	PID     int           `json:"pid"`   // 0: it does not run
+	State   string        `json:"state"` // "ready", "starting" or "failed"
+	Error   string        `json:"error"` // empty if there is no error
+	PID     int           `json:"pid"`   // 0 if the plugin is not running
 	Calls   int64         `json:"calls"`
-	Errors  int64         `json:"errors"` // calls without an answer in time, or with a wrong one
-	// FallBacks counts objects that the table's fall-back has placed.
+	Errors  int64         `json:"errors"` // calls that timed out or returned an invalid answer
+	// FallBacks counts the objects that were placed by a table's fallback policy instead.
 	FallBacks int64         `json:"fall_backs"`
 	Restarts  int64         `json:"restarts"`
 	Mean      time.Duration `json:"mean"`
-	Slowest   time.Duration `json:"slowest"` // of calls
+	Slowest   time.Duration `json:"slowest"` // duration of the slowest call
 }
 
-// Transaction is a row of ssmr.transactions: what one partition knows of one
-// transaction.
+// Transaction is a row of ssmr.transactions. It describes the state of one transaction in one partition.
 type Transaction struct {
-	Transaction object.TransactionID // its Node is the coordinator
+	Transaction object.TransactionID // Transaction.Node is the coordinator
 	Partition   object.PartitionID
 	State       command.TransactionState
-	// Waiting says that it waits in the partition's queue.
+	// Waiting is true if the transaction is waiting in the partition's lock queue.
 	Waiting      bool
-	Participants []object.PartitionID // ascending; nil for a session's locks
-	// Age is how long the partition's leader has known it; negative where unknown.
+	Participants []object.PartitionID // ascending; nil if the row represents a session's locks
+	// Age is how long the partition's leader has known about the transaction. It is negative if unknown.
 	Age time.Duration
-	// WaitsFor are those that hold what it waits for, or wait before it.
+	// WaitsFor lists the transactions that block this transaction, because they hold the lock or are ahead in the
+	// queue.
 	WaitsFor []object.TransactionID
 }
 
 // Lock is a row of ssmr.locks.
 type Lock struct {
-	Partition object.PartitionID `json:"partition"` // 0: a table as a whole is locked, by nodes
+	Partition object.PartitionID `json:"partition"` // 0 for a table-level lock, which nodes hold
 	Table     object.TableID     `json:"table"`
-	// Span is what is locked: a single object where End is empty, all of the table
-	// where both are.
+	// Span is the locked key range. It is a single object if End is empty, and the whole table if Start is empty
+	// too.
 	Span command.Span `json:"span"`
 	Mode string       `json:"mode"`
-	// Transaction holds it, or waits for it; zero: a command outside of transactions
-	// waits.
+	// Transaction holds or awaits the lock. It is zero if the waiter is a command outside any transaction.
 	Transaction object.TransactionID `json:"transaction"`
 	Granted     bool                 `json:"granted"`
 }
 
-// Group is a row of ssmr.groups.
+// PlacementGroup is a row of ssmr.groups.
 type Group struct {
-	ID                object.ID // catalog.Table.DirectoryID
+	ID                object.ID // see catalog.Table.DirectoryID
 	CommandsPerSecond float64
-	Placed            catalog.Placed // At is zero where it is at the home of its key, and was never moved
-	Size              *Size          // nil: it would take too long to count, or the partition's leader did not answer
+	Placed            catalog.Placed // Placed.At is zero if it has never left its home partition
+	Size              *Size          // nil if counting would take too long or the leader did not respond
 }
 
 // Counter is a row of ssmr.counters.
 type Counter struct {
 	Node  object.NodeID `json:"node"`
-	Name  string        `json:"name"` // commands_one_partition, conflicts, ...
+	Name  string        `json:"name"` // for example commands_one_partition or conflicts
 	Value int64         `json:"value"`
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Rows makes the rows of a table in schema ssmr. snap is the catalog as the session's database has it: tables of others
-// are not shown. sessions are those of all nodes. Keys and other values of rows are NULL unless actor may read them.
+// Rows returns the rows of a table in schema ssmr. snap is the catalog of the session's database; tables in other
+// databases are not shown. sessions returns the sessions of all nodes. Keys and other user data are NULL unless
+// actor may read them.
 func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Snapshot, actor *catalog.Actor, sessions func() ([]pgcatalog.Activity, error)) ([][]datum.Datum, error) {
 	switch t.Kind {
 	case plan.NodesTable:
@@ -55,7 +56,7 @@ func Rows(ctx context.Context, t *plan.VirtualTable, in Source, snap *catalog.Sn
 
 func text[S ~string](s S) datum.Datum { return datum.NewText(string(s)) }
 
-// textOrNull is NULL for an empty text.
+// textOrNull returns s as a text value, or NULL if s is empty.
 func textOrNull[S ~string](s S) datum.Datum {
 	if s == "" {
 		return datum.Null
@@ -172,7 +173,7 @@ func tableRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datu
 	return out, nil
 }
 
-// shown reports whether there is a table, and it is of the session's database.
+// isVisible reports whether t is not nil and belongs to the session's database.
 func shown(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return t != nil && snap.SchemaByID(t.Schema) != nil
 }
@@ -225,7 +226,7 @@ func policyRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *c
 	out := make([][]datum.Datum, len(policies))
 	for i, p := range policies {
 		if p.Error != "" && actor != nil && !actor.Superuser && !actor.Has(catalog.Admin) && !actor.Has(catalog.Monitor) {
-			p.Error = "<insufficient privilege>" // a policy's error can quote a row of any table that it places
+			p.Error = "<insufficient privilege>" // the error of a placement policy can quote a row of any table that uses it
 		}
 		out[i] = []datum.Datum{
 			textOrNull(p.Node), text(p.Name), text(p.Kind), datum.NewBool(p.Static), integer(uses[p.Name]),
@@ -303,7 +304,7 @@ func lockRows(ctx context.Context, in Source, snap *catalog.Snapshot, actor *cat
 	return out, nil
 }
 
-// spanText is a range of keys as people write it; empty for a whole table.
+// spanText formats a key range for display. It returns "" for a whole table.
 func spanText(t *catalog.Table, s command.Span) string {
 	edge := func(id object.ID) string {
 		if id == "" || id.Key() == "" {

@@ -1,9 +1,8 @@
-// Package usage counts what the statements of a node's clients cost, for ssmr.statements and
-// pg_stat_statements.
+// Package usage collects a node's per-statement execution statistics, for ssmr.statements and pg_stat_statements.
 //
-// A session calls [Table.Count] when a statement has succeeded. For a statement that the table knows,
-// that allocates nothing, and takes one lock that few other sessions share.
+// A session calls [Table.Count] after each successful statement. If the statement is already in the table, Count
+// does not allocate and takes only one striped lock.
 //
-// The table is bounded in entries and in bytes of texts. When it is full it forgets the statements that
-// were called least; recent calls count for more than old ones.
+// The table is limited by number of entries and by total text size. When it is full, it evicts the least frequently
+// called statements. Recent calls have more weight than old calls.
 package usage

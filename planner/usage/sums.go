@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// Call is what one execution of a statement has cost.
+// Call is the cost of one execution of a statement.
 type Call struct {
 	Time       time.Duration
-	Rows       int64 // returned, or changed
-	Partitions int64 // that were asked
-	Rounds     int64 // of commands, one after the other
+	Rows       int64 // rows returned or changed
+	Partitions int64 // number of partitions contacted
+	Rounds     int64 // number of sequential rounds of commands
 }
 
-// Sums are those of the calls of a statement.
+// Totals aggregates the calls of a statement.
 type Sums struct {
 	Calls int64
 	Call
 	Fastest, Slowest time.Duration
-	squares          float64 // of the times
+	squares          float64 // sum of the squared execution times
 }
 
 func sumsOf(c Call) Sums {
@@ -41,10 +41,10 @@ func (s *Sums) add(o Sums) {
 	s.squares += o.squares
 }
 
-// Mean is the mean time of a call.
+// Mean returns the mean execution time.
 func (s *Sums) Mean() time.Duration { return s.Time / time.Duration(s.Calls) }
 
-// Deviation is the standard deviation of the times.
+// Deviation returns the standard deviation of the execution times.
 func (s *Sums) Deviation() time.Duration {
 	mean := float64(s.Time) / float64(s.Calls)
 	return time.Duration(math.Sqrt(max(0, s.squares/float64(s.Calls)-mean*mean)))

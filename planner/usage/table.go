@@ -9,38 +9,39 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// The bounds of a table.
+// Size limits of a Table.
 const (
 	MaxStatements = 5000
-	MaxText       = 8 << 10 // bytes of one statement; the caller cuts it
-	maxTexts      = 8 << 20 // bytes of all
+	MaxText       = 8 << 10 // maximum bytes per statement text; the caller truncates it
+	maxTexts      = 8 << 20 // maximum bytes of all statement texts together
 )
 
-// Key tells apart what is counted. Query is the same for statements that differ in nothing but constants.
+// Key identifies an entry in a Table. Statements that differ only in their constants have the same Query.
 type Key struct {
 	Role     object.RoleID
 	Database object.OID
 	Query    int64
 }
 
-// Statement is what has been counted for a key.
+// Statement holds the accumulated statistics for one Key.
 type Statement struct {
 	Key
 	Text string
 	Sums
 }
 
-// Table has the sums of statements. The zero value is empty.
+// Table accumulates statistics per statement. The zero value is an empty table that is ready to use.
 type Table struct {
-	entries sync.Map // *entry by Key; changed under mu
+	entries sync.Map // maps Key to *statementEntry; writers hold mu
 
-	mu          sync.Mutex // guards what follows
+	mu          sync.Mutex // guards the fields below
 	size, bytes int
 	evictions   int64
 	reset       time.Time
 }
 
-// stripes is among how many locks the sessions are spread that count one statement.
+// stripes is the number of separately locked counters per statement. Striping reduces contention between sessions
+// that run the same statement.
 const stripes = 8
 
 type entry struct {
@@ -50,7 +51,8 @@ type entry struct {
 		mu   sync.Mutex // guards sums
 		sums Sums
 	}
-	// weight says how much the entry is worth keeping, by the calls up to weighed. Table.mu guards both.
+	// weight is the entry's decayed call count; entries with the lowest weight are evicted first. It covers the
+	// first callsAtLastEviction calls. Table.mu guards both fields.
 	weight  float64
 	weighed int64
 }
@@ -65,7 +67,8 @@ func (e *entry) sums() (all Sums) {
 	return all
 }
 
-// Count adds a call. The text is kept where the key is new. session is any number that the session has for itself.
+// Count records one call. It stores text if the key is new. session is any number that identifies the session; it
+// selects the lock stripe.
 func (t *Table) Count(key Key, text string, session uint32, c Call) {
 	e, known := t.entries.Load(key)
 	if !known {
@@ -93,10 +96,10 @@ func (t *Table) enter(key Key, text string) *entry {
 	return e
 }
 
-// ageing is what an eviction leaves of the weight of the calls before the last one.
+// decayFactor is the factor by which each eviction reduces the weight of earlier calls.
 const ageing = 0.99
 
-// evict makes a twentieth of the room free, so that it is not done for each new statement. The caller holds mu.
+// evict frees 5% of the table's capacity, so that not every new statement causes an eviction. The caller holds mu.
 func (t *Table) evict() {
 	all := t.all()
 	for _, e := range all {
@@ -123,7 +126,7 @@ func (t *Table) all() (list []*entry) {
 	return list
 }
 
-// Statements lists what has been counted, what has taken most time first.
+// Statements returns the statistics of all statements, in order of decreasing total time.
 func (t *Table) Statements() (list []Statement) {
 	for _, e := range t.all() {
 		if sums := e.sums(); sums.Calls > 0 {
@@ -136,7 +139,7 @@ func (t *Table) Statements() (list []Statement) {
 	return list
 }
 
-// Reset forgets the statements whose keys agree with those parts of only that are not zero.
+// Reset removes the statements whose keys match all non-zero fields of only.
 func (t *Table) Reset(only Key, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,7 +153,7 @@ func (t *Table) Reset(only Key, now time.Time) {
 	}
 }
 
-// History tells how often the table was full since all of it was reset, and when that was.
+// History returns the number of evictions since the last full reset, and the time of that reset.
 func (t *Table) History() (evictions int64, reset time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

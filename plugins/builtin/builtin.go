@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// version is that of all built-in policies.
+// version is the version that every built-in policy reports.
 const version = "1"
 
 // Policies returns all built-in policies.
@@ -17,7 +17,7 @@ func Policies() []placement.Policy {
 	return []placement.Policy{hash{}, column{}, list{}, ranges{}, &leastLoaded{}}
 }
 
-// checkOptions refuses options that a policy does not have.
+// checkOptions returns an error if options contains a name that is not in known.
 func checkOptions(options placement.Options, known ...string) error {
 	for name, value := range options {
 		if !slices.Contains(known, name) {
@@ -31,7 +31,7 @@ func checkOptions(options placement.Options, known ...string) error {
 	return nil
 }
 
-// columnOption returns the index of the column that an option names.
+// columnOption returns the index of the column that the given option names.
 func columnOption(options placement.Options, option string, t placement.Table) (int, error) {
 	name := options[option]
 	if i := t.Column(name); i >= 0 && name != "" {
@@ -40,7 +40,7 @@ func columnOption(options placement.Options, option string, t placement.Table) (
 	return 0, &placement.OptionError{Option: option, Value: name, Allowed: "the name of a column of the table"}
 }
 
-// open returns the partitions that accept new objects; all where none does.
+// openPartitions returns the partitions that accept new objects, or all partitions if none does.
 func open(all []placement.Partition) []placement.Partition {
 	var out []placement.Partition
 	for _, p := range all {
@@ -54,7 +54,7 @@ func open(all []placement.Partition) []placement.Partition {
 	return out
 }
 
-// hash leaves each object at its home.
+// hashPolicy places each object in its home partition.
 type hash struct{}
 
 func (hash) Name() string    { return "hash" }
@@ -76,7 +76,7 @@ func (hash) Place(_ context.Context, b *placement.Batch) ([]placement.Placement,
 	return out, nil
 }
 
-// column keeps objects with the same values of some columns together.
+// columnPolicy places objects with equal values in the configured columns in the same partition.
 type column struct {
 	columns []string
 	indexes []int

@@ -1,13 +1,14 @@
-// Package builtin holds the placement policies that come with ssmr, behind the
-// contract that plugins use.
+// Package builtin provides the placement policies that ship with ssmr. They implement the same interfaces as
+// plugins do.
 //
-//	hash          the object's home: spreads all objects evenly; needs no directory
-//	column        objects with the same values of named columns live together
-//	              ('placement.columns' = 'tenant'); needs no directory where these
-//	              columns are in the primary key
-//	list          a column's value names the partition
+//	hash          spreads rows evenly by a hash of the primary key (their home
+//	              partition); needs no directory entries
+//	column        keeps rows with equal values in the named columns together
+//	              ('placement.columns' = 'tenant'); needs no directory entries
+//	              if those columns are part of the primary key
+//	list          maps the values of a column to partitions
 //	              ('list.column' = 'region', 'list.map' = 'eu:1,us:2', 'list.default' = '3')
-//	range         a column's value falls into a range
+//	range         maps ranges of a column's values to partitions
 //	              ('range.column' = 'year', 'range.bounds' = '2000,2010,2020')
-//	least_loaded  the partition that holds the fewest bytes
+//	least_loaded  chooses the partition that holds the fewest bytes
 package builtin

@@ -9,12 +9,11 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// leastLoaded places new objects where the fewest bytes are. What it has placed
-// since a partition's last report counts as well, so that a burst does not go to
-// one place. An object that has a place leaves it only where that makes the loads
-// more even.
+// leastLoadedPolicy places new objects in the partition that holds the fewest bytes. It also counts the bytes that
+// it has placed since each partition's last size report, so that a burst of inserts does not all go to one
+// partition. It moves an existing object only if that makes the sizes more even.
 type leastLoaded struct {
-	mu       sync.Mutex // guards what follows, which is bounded by the partitions
+	mu       sync.Mutex // guards the maps below, which have one entry per partition
 	reported map[uint32]int64
 	placed   map[uint32]int64
 }
@@ -26,7 +25,7 @@ func (l *leastLoaded) Configure(options placement.Options, _ placement.Table) (p
 	return l, checkOptions(options)
 }
 
-// load is what a partition holds, as far as the policy knows.
+// partitionSize is the policy's estimate of how many bytes a partition holds.
 type load struct {
 	id    uint32
 	bytes int64
@@ -67,14 +66,14 @@ func (l *leastLoaded) Place(_ context.Context, b *placement.Batch) ([]placement.
 	return out, nil
 }
 
-// loads adds what was placed since the last report to what was reported.
+// partitionSizes returns each partition's reported size plus the bytes placed there since that report.
 func (l *leastLoaded) loads(partitions []placement.Partition, dry bool) []load {
 	if l.placed == nil {
 		l.reported, l.placed = make(map[uint32]int64), make(map[uint32]int64)
 	}
 	out := make([]load, 0, len(partitions))
 	for _, p := range partitions {
-		if dry { // counts from the report, and keeps nothing
+		if dry { // a dry run uses the reported size and changes no state
 			out = append(out, load{p.ID, p.Bytes})
 			continue
 		}
@@ -86,7 +85,7 @@ func (l *leastLoaded) loads(partitions []placement.Partition, dry bool) []load {
 	return out
 }
 
-// sizeOf estimates what an object takes where that is not known.
+// sizeOf returns the size of an object, estimated from its values if the size is unknown.
 func sizeOf(o placement.Object) int64 {
 	if o.Bytes > 0 {
 		return o.Bytes

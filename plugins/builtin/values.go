@@ -11,12 +11,12 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// list places by what a column's value is listed for.
+// listPolicy places an object by looking up a column's value in a map from values to partitions.
 type list struct {
 	column   int
 	name     string
 	byValue  map[string]uint32
-	fallback uint32 // 0: the object's home
+	fallback uint32 // partition for unlisted values; 0 means the object's home
 }
 
 const (
@@ -83,13 +83,13 @@ func (l list) Place(_ context.Context, b *placement.Batch) ([]placement.Placemen
 	return out, nil
 }
 
-// ranges places by the range that a column's value falls into: below the first
-// bound is the first partition, from the last bound on the last one.
+// rangePolicy places an object by the range that a column's value falls into. Values below the first bound go to
+// the first partition, and each further range goes to the next partition, wrapping around after the last.
 type ranges struct {
 	column  int
 	name    string
 	bounds  []string
-	numbers []*big.Rat // of the bounds where the column is a number
+	numbers []*big.Rat // the parsed bounds; nil unless the column is numeric
 }
 
 const (
@@ -112,7 +112,7 @@ func (ranges) Configure(options placement.Options, t placement.Table) (placement
 	for bound := range strings.SplitSeq(options[rangeBounds], ",") {
 		r.bounds = append(r.bounds, strings.TrimSpace(bound))
 	}
-	wrong := &placement.OptionError{Option: rangeBounds, Value: options[rangeBounds], Allowed: "values of the column in rising order, separated by commas"}
+	wrong := &placement.OptionError{Option: rangeBounds, Value: options[rangeBounds], Allowed: "values of the column in ascending order, separated by commas"}
 	if options[rangeBounds] == "" {
 		return nil, wrong
 	}
@@ -138,7 +138,8 @@ func isNumber(typ string) bool {
 	return slices.Contains([]string{"smallint", "integer", "bigint", "numeric", "real", "double precision"}, base)
 }
 
-// number reads a decimal number; fractions and long exponents are none.
+// parseDecimal parses a decimal number. It rejects fractions such as 1/2, hexadecimal numbers and exponents beyond
+// the range of float64.
 func number(s string) (*big.Rat, bool) {
 	if strings.ContainsAny(s, "/eEpPxX_") {
 		if f, err := strconv.ParseFloat(s, 64); err == nil && !strings.ContainsAny(s, "/pPxX_") {
@@ -159,7 +160,7 @@ func risingFunc[T any](s []T, compare func(a, b T) int) bool {
 	return true
 }
 
-// index returns how many bounds are at or below a value.
+// index returns the number of bounds that are less than or equal to v. It returns false if v belongs to no range.
 func (r ranges) index(v placement.Value) (int, bool) {
 	if v.Null {
 		return 0, false
@@ -173,7 +174,7 @@ func (r ranges) index(v placement.Value) (int, bool) {
 	}
 	value, ok := number(v.Text)
 	if !ok {
-		return 0, false // NaN, Infinity
+		return 0, false // NaN or Infinity
 	}
 	n, found := slices.BinarySearchFunc(r.numbers, value, (*big.Rat).Cmp)
 	if found {

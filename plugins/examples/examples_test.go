@@ -68,7 +68,7 @@ func TestTenant(t *testing.T) {
 
 func TestRooms(t *testing.T) {
 	r := passes(t, verify.Config{Program: build(t, "rooms"), Table: messages(t)})
-	if got := detail(t, r, "says where busy groups"); !strings.Contains(got, "moves") {
+	if got := detail(t, r, "rebalances placement groups"); !strings.Contains(got, "moves") {
 		t.Errorf("it does not rebalance: %s", got)
 	}
 }

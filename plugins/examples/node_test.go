@@ -62,7 +62,7 @@ func TestNode(t *testing.T) {
 	}
 	defer h.Close()
 	ctx := context.Background()
-	if _, err := h.Open(ctx, host.Spec{Name: "busy", Program: filepath.Base(program), PlainText: true, Options: map[string]string{"speed": "high"}}); err == nil || !strings.Contains(err.Error(), "no options of its own") {
+	if _, err := h.Open(ctx, host.Spec{Name: "busy", Program: filepath.Base(program), PlainText: true, Options: map[string]string{"speed": "high"}}); err == nil || !strings.Contains(err.Error(), "does not accept any options") {
 		t.Errorf("with a wrong option it starts with error %v", err)
 	}
 	p, err := h.Open(ctx, host.Spec{Name: "busy", Program: filepath.Base(program), PlainText: true})

@@ -16,23 +16,23 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// maxIdle bounds the conversations with a program that are kept for further questions.
+// maxIdleStreams limits the number of idle streams that are kept open to one plugin.
 const maxIdle = 16
 
-// conversations are with one program: each question has one to itself, so that none waits
-// for the answer to another, and what goes wrong in one ends that one alone.
+// streamPool holds the PlaceMany streams to one plugin process. Each request has exclusive use of a stream, so that
+// requests never wait for each other and an error affects only one of them.
 type conversations struct {
 	policy placementpb.PolicyClient
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	idle []*conversation
-	none bool // the program does not know them
+	none bool // the plugin does not implement PlaceMany
 }
 
-// place asks where new objects are to live. Its errors are those of a call, also where ctx
-// ends.
+// place sends a placement request over a pooled stream, or as a unary Place call if the plugin does not support
+// streams. It returns gRPC status errors as a unary call would, even if ctx is cancelled.
 func (c *conversations) place(ctx context.Context, q *Question) (*placementpb.PlaceResponse, error) {
-	if err := ctx.Err(); err != nil { // the answer might come before the conversation is ended
+	if err := ctx.Err(); err != nil { // otherwise the response could beat the cancellation
 		return nil, status.FromContextError(err).Err()
 	}
 	talk := c.take()
@@ -61,7 +61,7 @@ func (c *conversations) place(ctx context.Context, q *Question) (*placementpb.Pl
 	return c.policy.Place(ctx, q.Batch.Message(q.Options, q.Columns))
 }
 
-// take returns a conversation that nobody else has; nil where there are to be none.
+// take returns an idle or new stream for exclusive use. It returns nil if the plugin does not support streams.
 func (c *conversations) take() *conversation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +78,7 @@ func (c *conversations) take() *conversation {
 	return talk
 }
 
-// put keeps a conversation for the next question.
+// put returns a stream to the pool, or closes it if the pool is full.
 func (c *conversations) put(talk *conversation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,19 +89,20 @@ func (c *conversations) put(talk *conversation) {
 	c.idle = append(c.idle, talk)
 }
 
-// conversation is one call of PlaceMany. It ends with its end, or with the connection.
+// placeStream is one open PlaceMany stream. It lasts until cancel is called or the connection closes.
 type conversation struct {
 	ctx    context.Context
 	end    context.CancelFunc
-	stream grpc.BidiStreamingClient[placementpb.PlaceRequest, placementpb.PlaceResponse] // nil before the first question
+	stream grpc.BidiStreamingClient[placementpb.PlaceRequest, placementpb.PlaceResponse] // nil until the first request
 
-	// Of the question before: what is the same is not sent again.
+	// The values last sent on this stream. A request omits those that have not changed.
 	table      placement.Table
 	options    placement.Options
 	partitions []placement.Partition
 }
 
-// message is a question as it is sent after the one before.
+// buildRequest encodes q, leaving out the table, options and partitions if they are the same as in the previous
+// request on this stream.
 func (t *conversation) message(q *Question) *placementpb.PlaceRequest {
 	b := q.Batch
 	m := b.ObjectsMessage(q.Columns)
@@ -134,12 +135,12 @@ func (t *conversation) ask(policy placementpb.PolicyClient, q *Question) (answer
 			return nil, err
 		}
 	}
-	if err := t.stream.Send(t.message(q)); err != nil && !errors.Is(err, io.EOF) { // io.EOF: Recv knows why
+	if err := t.stream.Send(t.message(q)); err != nil && !errors.Is(err, io.EOF) { // on io.EOF, Recv returns the real error
 		return nil, err
 	}
 	answer, err = t.stream.Recv()
 	if errors.Is(err, io.EOF) {
-		err = status.Error(codes.Internal, "it ended without an answer")
+		err = status.Error(codes.Internal, "plugin closed the stream without responding")
 	}
 	return answer, err
 }

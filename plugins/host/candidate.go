@@ -9,9 +9,9 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Candidate is a policy whose program runs, and is asked nothing yet but whether it
-// takes a table: it becomes a Plugin, or the next program of one, or is closed. If its
-// program ends meanwhile, that is found when it is used.
+// Candidate is a plugin process that has started but does not serve placement requests yet; it can only validate
+// table options. Pass it to Host.Activate or Plugin.SwitchTo, or close it. A candidate is not monitored, so a crash
+// is noticed only when it is next used.
 type Candidate struct {
 	host *Host
 	log  *slog.Logger
@@ -19,8 +19,7 @@ type Candidate struct {
 	once sync.Once
 }
 
-// Try starts a policy's program and asks it who it is. The error says why it cannot
-// be used.
+// StartCandidate starts a plugin and calls its Describe method. It returns an error if the plugin cannot be used.
 func (h *Host) Try(ctx context.Context, spec Spec) (*Candidate, error) {
 	c := &Candidate{host: h, log: h.cfg.Logger.With("policy", spec.Name)}
 	h.mu.Lock()
@@ -47,7 +46,7 @@ func (h *Host) Try(ctx context.Context, spec Spec) (*Candidate, error) {
 	return c, nil
 }
 
-// Configure is Plugin.Configure.
+// Configure validates a table's options, like Plugin.Configure.
 func (c *Candidate) Configure(ctx context.Context, options placement.Options, table placement.Table) (Accepted, error) {
 	limited, cancel := context.WithTimeout(ctx, c.host.cfg.StartTimeout)
 	defer cancel()
@@ -56,17 +55,17 @@ func (c *Candidate) Configure(ctx context.Context, options placement.Options, ta
 	return accepted, asTold(err, c.host.cfg.StartTimeout)
 }
 
-// Version is the version that the policy gives itself.
+// Version returns the version that the plugin reports.
 func (c *Candidate) Version() string { return c.proc.about.GetVersion() }
 
-// Close ends the program, if the candidate is still one. Calling it again is harmless.
+// Close kills the process, unless Activate or SwitchTo has taken it over. Close is idempotent.
 func (c *Candidate) Close() {
 	if proc := c.take(); proc != nil {
 		proc.kill()
 	}
 }
 
-// take takes the program over; nil where somebody has before.
+// takeProcess transfers ownership of the process to the caller. It returns nil on every call after the first.
 func (c *Candidate) take() (proc *process) {
 	c.once.Do(func() {
 		proc = c.proc
@@ -75,7 +74,7 @@ func (c *Candidate) take() (proc *process) {
 	return proc
 }
 
-// Run makes a candidate a policy that can be asked.
+// Activate turns a candidate into a Plugin that serves requests and is restarted when it fails.
 func (h *Host) Run(c *Candidate) (*Plugin, error) {
 	p := &Plugin{host: h, log: c.log, stopped: make(chan struct{}), wake: make(chan struct{}, 1)}
 	proc := c.take()
@@ -93,12 +92,12 @@ func (h *Host) Run(c *Candidate) (*Plugin, error) {
 	h.open[p] = struct{}{}
 	p.background.Go(p.watch)
 	h.mu.Unlock()
-	p.log.Info("the placement policy is ready", "version", proc.about.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
+	p.log.Info("placement policy is ready", "version", proc.about.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
 	return p, nil
 }
 
-// Adopt puts a candidate in the place of the program that runs, between two calls:
-// calls that are under way are answered by the old one.
+// SwitchTo replaces the running process with the candidate's. New calls go to the new process, and calls in flight
+// complete on the old one.
 func (p *Plugin) Adopt(c *Candidate) error {
 	proc := c.take()
 	if proc == nil {

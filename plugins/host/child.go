@@ -14,9 +14,9 @@ import (
 	"github.com/hashicorp/go-plugin/runner"
 )
 
-// starter starts all children of a host from one thread that lives as long as the
-// host: Linux sends a child's parent-death signal when the thread that has started it
-// ends.
+// spawnThread starts all child processes from one OS thread that lives as long as the host. This is needed because
+// Linux sends the parent-death signal when the thread that started the child exits, not when the parent process
+// does.
 type starter struct {
 	calls chan func()
 	done  chan struct{}
@@ -26,7 +26,7 @@ type starter struct {
 func newStarter() *starter {
 	s := &starter{calls: make(chan func()), done: make(chan struct{})}
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		for {
 			select {
 			case f := <-s.calls:
@@ -39,7 +39,7 @@ func newStarter() *starter {
 	return s
 }
 
-// run runs f on the thread.
+// run calls f on the spawn thread and returns its result.
 func (s *starter) run(f func() error) error {
 	result := make(chan error, 1)
 	select {
@@ -52,24 +52,24 @@ func (s *starter) run(f func() error) error {
 
 func (s *starter) close() { s.once.Do(func() { close(s.done) }) }
 
-// outputPatience is how long the output of a process that has ended is still read:
-// what it has started may hold the other end.
+// outputDrainTimeout is how long the host keeps reading the output of a process that has exited. It cannot wait for
+// EOF, because the process's own children may keep the pipes open.
 const outputPatience = 500 * time.Millisecond
 
-// child is a process that the host has started: a runner of go-plugin. The host waits
-// for it itself, whoever holds its output.
+// childProcess is the OS process of a plugin. It implements go-plugin's runner.Runner, so that the host can reap
+// the process even if other processes still hold its output pipes.
 type child struct {
 	starter *starter
 	cmd     *exec.Cmd
-	stdin   *os.File // its end tells the policy that the server is gone
+	stdin   *os.File // EOF on this pipe signals to the plugin that the server is gone
 	stdout  *handshakeReader
 	stderr  *pacedReader
 	pace    *pace
 
-	ended chan struct{} // closed when it was waited for
-	err   error         // of the wait, behind ended
+	ended chan struct{} // closed once the process has been reaped
+	err   error         // result of cmd.Wait; valid after ended is closed
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	process *os.Process
 	killed  bool
 	reaped  bool
@@ -77,7 +77,7 @@ type child struct {
 
 var _ runner.Runner = (*child)(nil)
 
-// newChild prepares a process.
+// newChild prepares a process but does not start it.
 func (h *Host) newChild(path string, p *pace) *child {
 	c := &child{starter: h.starter, cmd: exec.Command(path), pace: p, ended: make(chan struct{})}
 	for _, name := range h.cfg.Env {
@@ -90,7 +90,7 @@ func (h *Host) newChild(path string, p *pace) *child {
 	return c
 }
 
-// Start is of runner.Runner.
+// Start implements runner.Runner.
 func (c *child) Start(context.Context) error {
 	ours, theirs, err := c.pipes()
 	if err == nil {
@@ -119,7 +119,8 @@ func (c *child) Start(context.Context) error {
 	return nil
 }
 
-// pipes makes the process's input and outputs: the ends of the host, and its own.
+// pipes creates the pipes for the child's stdin, stdout and stderr. It returns the host's ends and the child's
+// ends.
 func (c *child) pipes() (ours, theirs []*os.File, err error) {
 	var r, w [3]*os.File
 	for i := range r {
@@ -137,12 +138,12 @@ func (c *child) pipes() (ours, theirs []*os.File, err error) {
 	return ours, theirs, nil
 }
 
-// reap waits for the end of the process, and ends what it has started.
+// reap waits for the process to exit and then kills the rest of its process group.
 func (c *child) reap(pipes []*os.File) {
 	if awaitEnd(c.process.Pid) {
 		c.mu.Lock()
 		killGroup(c.process)
-		c.reaped = true // from here on its id may be another's
+		c.reaped = true // the PID may be reused from now on
 		c.mu.Unlock()
 	}
 	c.err = c.cmd.Wait()
@@ -154,20 +155,20 @@ func (c *child) reap(pipes []*os.File) {
 	})
 }
 
-// Wait is of runner.Runner.
+// Wait implements runner.Runner.
 func (c *child) Wait(context.Context) error {
 	<-c.ended
 	return c.err
 }
 
-// Kill is of runner.Runner.
+// Kill implements runner.Runner.
 func (c *child) Kill(context.Context) error {
 	c.killNow()
 	return nil
 }
 
-// killNow sends SIGKILL to the process and its group. A process that was stopped
-// dies of it too. One that is not started yet dies when it is.
+// killNow sends SIGKILL to the process and its process group, which also kills a stopped process. If the process
+// has not started yet, it is killed as soon as it starts.
 func (c *child) killNow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,24 +183,24 @@ func (c *child) killNow() {
 	}
 }
 
-// Diagnose is of runner.Runner.
+// Diagnose implements runner.Runner.
 func (c *child) Diagnose(context.Context) string {
-	return fmt.Sprintf("%s was started, and did not do the handshake of a placement policy", c.cmd.Path)
+	return fmt.Sprintf("%s started but did not complete the placement policy handshake", c.cmd.Path)
 }
 
-// Stdout is of runner.Runner.
+// Stdout implements runner.Runner.
 func (c *child) Stdout() io.ReadCloser { return c.stdout }
 
-// Stderr is of runner.Runner.
+// Stderr implements runner.Runner.
 func (c *child) Stderr() io.ReadCloser { return c.stderr }
 
-// Name is of runner.Runner.
+// Name implements runner.Runner.
 func (c *child) Name() string { return c.cmd.Path }
 
-// ID is of runner.Runner: the process id.
+// ID implements runner.Runner. It returns the process ID.
 func (c *child) ID() string { return strconv.Itoa(c.pid()) }
 
-// pid returns the process id; 0 before the start.
+// pid returns the process ID, or 0 if the process has not started.
 func (c *child) pid() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,12 +210,12 @@ func (c *child) pid() int {
 	return c.process.Pid
 }
 
-// PluginToHost is of runner.Runner.
+// PluginToHost implements runner.Runner.
 func (c *child) PluginToHost(network, address string) (string, string, error) {
 	return network, address, nil
 }
 
-// HostToPlugin is of runner.Runner.
+// HostToPlugin implements runner.Runner.
 func (c *child) HostToPlugin(network, address string) (string, string, error) {
 	return network, address, nil
 }

@@ -10,21 +10,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownGroup has the kernel kill the process when the thread that starts it ends, and
-// makes it the leader of a group.
+// setProcessGroup makes the child the leader of a new process group, and asks the kernel to kill it when the thread
+// that started it exits.
 func ownGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 }
 
-// killGroup kills a process and what it has started, as far as that has not left its
-// group.
+// killProcessGroup kills a process and every descendant that is still in its process group.
 func killGroup(p *os.Process) {
 	_ = syscall.Kill(-p.Pid, syscall.SIGKILL)
 	_ = p.Kill()
 }
 
-// awaitEnd returns true when a child has ended, and before anybody has waited for it:
-// until then its id, and that of its group, are nobody else's.
+// awaitExit blocks until a child exits, without reaping it, and reports whether the wait succeeded. Until the child
+// is reaped, its PID and process group ID cannot be reused, so it is safe to signal them.
 func awaitEnd(pid int) bool {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
@@ -34,8 +33,7 @@ func awaitEnd(pid int) bool {
 	}
 }
 
-// sacrificeFirst has the kernel end the process before the server where memory runs
-// out.
+// raiseOOMScore makes the kernel's OOM killer choose the process before the server.
 func sacrificeFirst(pid int) {
 	_ = os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte("800"), 0)
 }

@@ -7,14 +7,15 @@ import (
 	"os/exec"
 )
 
-// ownGroup does nothing here: the policy notices the end of its standard input.
+// setProcessGroup does nothing on this platform. The plugin detects the server's death by EOF on its standard
+// input.
 func ownGroup(*exec.Cmd) {}
 
-// killGroup kills a process.
+// killProcessGroup kills only the process itself on this platform.
 func killGroup(p *os.Process) { _ = p.Kill() }
 
-// awaitEnd cannot tell here.
+// awaitExit is not supported on this platform and returns false.
 func awaitEnd(int) bool { return false }
 
-// sacrificeFirst does nothing here.
+// raiseOOMScore does nothing on this platform.
 func sacrificeFirst(int) {}

@@ -1,31 +1,30 @@
-// Package host runs placement policies that are programs of their own, and keeps
-// the server safe from them.
+// Package host runs placement policy plugins as child processes and protects the server from their failures.
 //
 //	h, err := host.New(host.Config{Dir: "/etc/ssmr/plugins", Logger: log})
 //	p, err := h.Open(ctx, host.Spec{Name: "geo", Program: "geo-policy"})
-//	placed, err := p.Place(ctx, batch)     // p is a placement.Policy
-//	next, err := h.Try(ctx, host.Spec{Name: "geo", Program: "geo-policy-v2"})
-//	err = p.Adopt(next)
+//	placed, err := p.Place(ctx, batch) // p is a placement.Policy
+//	next, err := h.StartCandidate(ctx, host.Spec{Name: "geo", Program: "geo-policy-v2"})
+//	err = p.SwitchTo(next)
 //	err = h.Close()
 //
-// A policy is started with a handshake of hashicorp/go-plugin, mutual TLS, no
-// environment but what Config.Env names, and a folder of its own for its socket. It
-// dies with the server: the kernel kills it when the server dies, and its standard
-// input ends. Another program is tried beside it (Try), and takes its place (Adopt)
-// between two calls.
+// A plugin is started with the hashicorp/go-plugin handshake and mutual TLS. It gets a private directory for its
+// socket, and only the environment variables listed in Config.Env. If the server dies, the kernel kills the plugin
+// and its standard input is closed. To upgrade a plugin without downtime, start the new executable with
+// StartCandidate and switch to it with SwitchTo.
 //
-// Nothing that a policy does costs a caller more than Config.CallTimeout. go-plugin
-// asks whether a program lives, and kills it, without a deadline; a program that was
-// stopped answers neither. So what counts here is the deadline of each call, a health
-// check with a deadline, and SIGKILL to the process group that the host itself started.
+// # Failures
 //
-// The limits: children that a policy starts die with it as long as they stay in its
-// process group; those of a policy whose server was killed do not. Memory and processors
-// are the operating system's to divide; where memory runs out, Linux ends policies before
+// A plugin cannot delay a placement call by more than Config.CallTimeout. go-plugin's own ping and kill have no
+// deadline, so they hang on a stopped process. The host therefore puts a deadline on every call and health check,
+// and sends SIGKILL to the plugin's process group itself.
+//
+// A plugin that exits, misses its health checks or fails Config.MaxFailures calls in a row is killed and restarted
+// with backoff. Until it is back, calls fail immediately with ErrUnavailable, and the caller should use a fallback.
+// An error that the policy itself returns does not count as a failure of the process.
+//
+// # Limitations
+//
+// A plugin's own child processes are killed with it only if they stay in its process group, and they survive if the
+// server itself is killed. The host sets no memory or CPU limits, but on Linux the OOM killer picks plugins before
 // the server.
-//
-// A policy that fails MaxFailures times in a row, does not answer its health check, or
-// ends is killed and started again, with back-off. Meanwhile calls fail at once with
-// ErrUnavailable: the caller falls back on something else. An answer that is an error
-// of the policy's own is not a failure of the program.
 package host

@@ -19,40 +19,38 @@ import (
 	"time"
 )
 
-// Config of a Host. Zero values mean the defaults, where there are some.
+// Config configures a Host. Zero values select the defaults.
 type Config struct {
-	// Dir is the folder that policies' programs are found in. Required.
+	// Dir is the directory that holds the plugin executables. Required.
 	Dir string
-	// Sockets is a folder for the sockets of policies, which is the host's alone: what a
-	// server that was killed has left in it is removed. Its path should be short. Default:
-	// a new folder for temporary files.
+	// SocketDir is the directory for the plugins' Unix sockets. The host owns it and deletes anything that a killed
+	// server left there. Its path should be short. Default: a new temporary directory.
 	Sockets string
-	// Env names the variables of the server's environment that policies get.
+	// Env lists the names of the server's environment variables that plugins inherit.
 	Env []string
-	// CallTimeout bounds a call. Default: 50 ms.
+	// CallTimeout is the deadline of a Place or Replace call. Default: 50 ms.
 	CallTimeout time.Duration
-	// StartTimeout bounds a start, up to the answer to the first call. Default: 10 s.
+	// StartTimeout limits how long a plugin may take to start and respond to its first call. Default: 10 s.
 	StartTimeout time.Duration
-	// HealthInterval is the time between two health checks, each bounded by
-	// HealthTimeout. Defaults: 1 s and 500 ms.
+	// HealthInterval is the time between health checks, and HealthTimeout is the deadline of each. Defaults: 1 s
+	// and 500 ms.
 	HealthInterval, HealthTimeout time.Duration
-	// MaxFailures is the number of calls in a row that may fail before the program is
-	// started again. Default: 3.
+	// MaxFailures is the number of consecutive failed calls after which the plugin is restarted. Default: 3.
 	MaxFailures int
-	// Backoff and MaxBackoff bound the time before a program is started again, which
-	// doubles until it has run for MaxBackoff. Defaults: 100 ms and 30 s.
+	// Backoff and MaxBackoff are the minimum and maximum delay before a restart. The delay doubles with each
+	// restart, and is reset once the plugin has run for MaxBackoff. Defaults: 100 ms and 30 s.
 	Backoff, MaxBackoff time.Duration
-	// AnswerBytes bounds an answer. Default: 4 MiB.
+	// MaxResponseBytes limits the size of a plugin's response. Default: 4 MiB.
 	AnswerBytes int
-	// LogLines bounds the lines of one policy that are logged in a second; the others
-	// are counted. Default: 50.
+	// MaxLogLinesPerSecond limits how much of one plugin's output is logged. Further lines are dropped and counted.
+	// Default: 50.
 	LogLines int
-	Logger   *slog.Logger // nil: discarded
+	Logger   *slog.Logger // nil discards log output
 }
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
-		return c, errors.New("host: the folder of plugins is missing")
+		return c, errors.New("host: plugin directory is required")
 	}
 	setDefault(&c.CallTimeout, 50*time.Millisecond)
 	setDefault(&c.StartTimeout, 10*time.Second)
@@ -76,40 +74,40 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Spec says which program a policy is.
+// Spec describes how to start the plugin of a placement policy.
 type Spec struct {
-	// Name is the policy's name, for people.
+	// Name is the policy's name, used in messages and logs.
 	Name string
-	// Program is the name of a file in Config.Dir.
+	// Program is the file name of the executable in Config.Dir.
 	Program string
-	// SHA256 is the checksum that the file has to have, in hexadecimal; empty: any.
+	// SHA256 is the required checksum of the executable, in hexadecimal. If it is empty, any file is accepted.
 	SHA256 string
-	// Options are the policy's own (placement.Initializer).
+	// Options are the policy-wide options (see placement.Initializer).
 	Options map[string]string
-	// PlainText lets the policy do without mutual TLS: for programs whose library for
-	// go-plugin's handshake lacks it. Its socket is in a folder that others cannot enter.
+	// PlainText disables mutual TLS, for plugins in languages whose go-plugin handshake lacks it. The socket is
+	// still in a directory that other users cannot access.
 	PlainText bool
 }
 
-// Host starts and watches policies. Its methods may be called from many goroutines.
+// Host starts and supervises plugins. It is safe for concurrent use.
 type Host struct {
 	cfg      Config
 	starter  *starter
-	ctx      context.Context // ends with Close
+	ctx      context.Context // cancelled by Close
 	cancel   context.CancelFunc
-	starting sync.WaitGroup // calls of Try
-	started  atomic.Uint64  // programs
+	starting sync.WaitGroup // StartCandidate calls in flight
+	started  atomic.Uint64  // number of processes started; the source of ProcessIDs
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	open    map[interface{ Close() }]struct{}
-	sockets string // the folder, where it was made
+	sockets string // empty until the directory has been created
 	closed  bool
 }
 
-// ErrClosed is the error of a Host, Plugin or Candidate that was closed.
-var ErrClosed = errors.New("it was closed")
+// ErrClosed is returned by a Host, Plugin or Candidate that has been closed.
+var ErrClosed = errors.New("already closed")
 
-// New makes a host.
+// New returns a Host. The caller must close it.
 func New(cfg Config) (*Host, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -117,7 +115,7 @@ func New(cfg Config) (*Host, error) {
 	}
 	if cfg.Sockets != "" {
 		if err := os.RemoveAll(cfg.Sockets); err != nil {
-			return nil, fmt.Errorf("folder for the sockets of policies: %w", err)
+			return nil, fmt.Errorf("could not clear plugin socket directory: %w", err)
 		}
 	}
 	h := &Host{cfg: cfg, starter: newStarter(), open: make(map[interface{ Close() }]struct{})}
@@ -125,7 +123,7 @@ func New(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// Open starts a policy and asks it who it is. The error says why it cannot be used.
+// Open starts a plugin and activates it. It returns an error if the plugin cannot be used.
 func (h *Host) Open(ctx context.Context, spec Spec) (*Plugin, error) {
 	c, err := h.Try(ctx, spec)
 	if err != nil {
@@ -134,8 +132,8 @@ func (h *Host) Open(ctx context.Context, spec Spec) (*Plugin, error) {
 	return h.Run(c)
 }
 
-// socketFolder returns the folder for sockets: go-plugin makes one for each process in
-// it. The path of a socket has room for about a hundred bytes.
+// ensureSocketDir returns the socket directory, creating it on first use. go-plugin creates a subdirectory in it
+// for each process. The path of a Unix socket is limited to about 100 bytes.
 func (h *Host) socketFolder() (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -150,7 +148,7 @@ func (h *Host) socketFolder() (string, error) {
 		err = os.Mkdir(folder, 0o700)
 	}
 	if err != nil {
-		return "", fmt.Errorf("folder for the sockets of policies: %w", err)
+		return "", fmt.Errorf("could not create plugin socket directory: %w", err)
 	}
 	h.sockets = folder
 	return folder, nil
@@ -162,7 +160,7 @@ func (h *Host) forget(what interface{ Close() }) {
 	delete(h.open, what)
 }
 
-// Close ends all policies. Calling it again is harmless.
+// Close stops all plugins. It is idempotent.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	h.closed = true
@@ -186,17 +184,17 @@ func (h *Host) Close() error {
 	return os.RemoveAll(h.sockets)
 }
 
-// missing is the error of a program that is not there: fs.ErrNotExist.
+// notFoundError reports that a plugin executable does not exist. It wraps fs.ErrNotExist.
 type missing struct{ program, dir string }
 
 func (m *missing) Error() string {
-	return fmt.Sprintf("there is no program %q in %s", m.program, m.dir)
+	return fmt.Sprintf("executable %q does not exist in %s", m.program, m.dir)
 }
 
 func (*missing) Unwrap() error { return fs.ErrNotExist }
 
-// Check finds a policy's program and compares its checksum. It returns its path and
-// its checksum.
+// CheckExecutable finds a plugin's executable and verifies its checksum. It returns the file's path and actual
+// checksum.
 func (h *Host) Check(spec Spec) (path, sum string, err error) {
 	if spec.Program == "" || spec.Program != filepath.Base(spec.Program) || strings.HasPrefix(spec.Program, ".") {
 		return "", "", fmt.Errorf("%q is not the name of a file in %s", spec.Program, h.cfg.Dir)
@@ -215,7 +213,7 @@ func (h *Host) Check(spec Spec) (path, sum string, err error) {
 		return "", "", err
 	}
 	if !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
-		return "", "", fmt.Errorf("%s is not a program", path)
+		return "", "", fmt.Errorf("%s is not an executable file", path)
 	}
 	hash := sha256.New()
 	if _, err := io.Copy(hash, f); err != nil {
@@ -223,7 +221,7 @@ func (h *Host) Check(spec Spec) (path, sum string, err error) {
 	}
 	sum = hex.EncodeToString(hash.Sum(nil))
 	if spec.SHA256 != "" && !strings.EqualFold(spec.SHA256, sum) {
-		return "", "", fmt.Errorf("%s has the SHA-256 %s, and not the %s that was given for it", path, sum, strings.ToLower(spec.SHA256))
+		return "", "", fmt.Errorf("%s has SHA-256 checksum %s, expected %s", path, sum, strings.ToLower(spec.SHA256))
 	}
 	return path, sum, nil
 }

@@ -125,7 +125,7 @@ func TestPlace(t *testing.T) {
 // A policy that does not answer costs its deadline, is killed and started again.
 func TestMisbehaviour(t *testing.T) {
 	cases := map[string]string{
-		"hangs": "did not answer within", "crashes": "", "panics": "", "short": "0 placements for 1 objects",
+		"hangs": "did not respond within", "crashes": "", "panics": "", "short": "0 placements for 1 objects",
 		"huge": "", "garbage": "", "refuses": "not today",
 	}
 	var names []string
@@ -219,8 +219,8 @@ func TestStartFails(t *testing.T) {
 		t.Errorf("a program that says nothing: error %v", err)
 	}
 	for program, want := range map[string]string{
-		"policy-ends": "policy-ends", "policy-babbles": "policy-babbles", "policy-text": "is not a program",
-		"policy-broken": "policy-broken", "policy-none": "there is no program", "../policy-good": "is not the name of a file", "": "is not the name of a file",
+		"policy-ends": "policy-ends", "policy-babbles": "policy-babbles", "policy-text": "is not an executable file",
+		"policy-broken": "policy-broken", "policy-none": "does not exist in", "../policy-good": "is not the name of a file", "": "is not the name of a file",
 	} {
 		_, err := h.Open(context.Background(), Spec{Name: "x", Program: program})
 		if err == nil || !strings.Contains(err.Error(), want) {

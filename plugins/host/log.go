@@ -12,43 +12,43 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// hostName is how go-plugin's own log lines are named; those of a policy have more
-// behind it.
+// goPluginLoggerName is the logger name of go-plugin's own messages. Lines from a plugin have a longer name that
+// starts with it.
 const hostName = "plugin"
 
-// newPluginLog passes on to the sink what a policy writes to its standard error, and
-// what go-plugin says of it.
+// newPluginLog returns a logger for go-plugin that forwards the plugin's standard error, and go-plugin's own
+// messages, to sink.
 func newPluginLog(sink *logSink) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: hostName, Output: io.Discard, Level: hclog.Debug})
 	l.RegisterSink(sink)
 	return l
 }
 
-// logSink is where the lines go: at most so many in a second.
+// logSink writes a plugin's output to the server log, at most limit lines per second.
 type logSink struct {
 	log   *slog.Logger
 	limit int
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	second  time.Time
 	lines   int
 	dropped int
 }
 
-// maxLogLine bounds a line.
+// maxLogLine is the maximum length of a logged line, in bytes.
 const maxLogLine = 2 << 10
 
-// Accept takes one line. What go-plugin itself says is for who looks for a fault.
+// Accept implements hclog.SinkAdapter. It logs go-plugin's own messages at debug level.
 func (s *logSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	if name == hostName || strings.HasPrefix(name, hostName+".stdio") {
 		level = hclog.Debug
 	} else if level == hclog.Debug && len(args) == 0 && !strings.HasPrefix(msg, "[") {
-		level = hclog.Info // a line of text without a level
+		level = hclog.Info // plain text without a log level
 	}
 	s.put(slogLevel(level), msg, args...)
 }
 
-// line takes a line of text.
+// line logs a line of plain text at info level.
 func (s *logSink) line(text string) { s.put(slog.LevelInfo, text) }
 
 func (s *logSink) put(level slog.Level, msg string, args ...any) {
@@ -68,7 +68,7 @@ func (s *logSink) put(level slog.Level, msg string, args ...any) {
 	s.log.Log(ctx, level, Clip(msg, maxLogLine), attrs...)
 }
 
-// admit counts a line, and says whether it is logged.
+// admit counts a line and reports whether the rate limit allows logging it.
 func (s *logSink) admit(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,13 +85,13 @@ func (s *logSink) admit(now time.Time) bool {
 	return false
 }
 
-// tellDropped logs how many lines were not.
+// logDropped logs the number of lines that the rate limit dropped.
 func (s *logSink) tellDropped() {
 	s.mu.Lock()
 	dropped := s.dropped
 	s.dropped = 0
 	s.mu.Unlock()
-	s.log.Warn("the policy logs too much; lines were dropped", "lines", dropped)
+	s.log.Warn("plugin exceeded its log rate limit; lines were dropped", "lines", dropped)
 }
 
 func slogLevel(l hclog.Level) slog.Level {

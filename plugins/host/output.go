@@ -11,16 +11,17 @@ import (
 	"unicode/utf8"
 )
 
-// What policies say is shown to people and kept with objects, so it is bounded, in bytes.
+// Limits, in bytes, on strings that come from a plugin. They are needed because the strings are shown to users and
+// stored with objects.
 const (
 	maxName = 64
-	// MaxReason bounds a reason, as oracle does what is kept of it.
+	// MaxReasonBytes limits a placement reason. The oracle applies the same limit when it stores one.
 	MaxReason = 200
 	maxText   = 500
 )
 
-// Clip bounds a text to so many bytes, the last of which are dots where it was longer, and
-// leaves out what no text may hold.
+// TruncateText shortens s to at most the given number of bytes, ending it with "..." if it was longer. It also
+// replaces NUL bytes and invalid UTF-8 with "?".
 func Clip(s string, most int) string {
 	s = strings.ReplaceAll(strings.ToValidUTF8(s, "?"), "\x00", "?")
 	if len(s) <= most {
@@ -34,18 +35,18 @@ func Clip(s string, most int) string {
 	return s[:n] + dots
 }
 
-// outputBytes bounds what of a policy's output is read in a second. One that writes
-// more waits.
+// maxOutputBytesPerSecond limits how fast the host reads a plugin's output. A plugin that writes faster blocks.
 const outputBytes = 256 << 10
 
-// pace slows the reading of a policy's output, so that a flood costs the server little.
+// outputThrottle limits the rate at which a plugin's output is read, so that a flood of output costs the server
+// little.
 type pace struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	since time.Time
 	bytes int
 }
 
-// take counts n bytes that were read, and waits where that is too many.
+// take records that n bytes were read. If that exceeds the limit, it sleeps for the rest of the current second.
 func (p *pace) take(n int) {
 	p.mu.Lock()
 	now := time.Now()
@@ -61,14 +62,14 @@ func (p *pace) take(n int) {
 	time.Sleep(wait)
 }
 
-// handshakeReader reads the first line of a policy's standard output. What follows is
-// thrown away: an SDK passes on what is printed by other means.
+// handshakeReader reads the first line of a plugin's standard output, which holds the handshake. It discards the
+// rest, because the SDK forwards printed output over a separate channel.
 type handshakeReader struct {
 	f    *os.File
 	done bool
 }
 
-// Read reads the first line, and then waits for the end.
+// Read returns the first line. After that it discards input until EOF.
 func (r *handshakeReader) Read(b []byte) (int, error) {
 	if r.done {
 		_, _ = io.Copy(io.Discard, r.f)
@@ -82,26 +83,26 @@ func (r *handshakeReader) Read(b []byte) (int, error) {
 	return n, endOf(err)
 }
 
-// Close ends a Read.
+// Close closes the pipe and unblocks Read.
 func (r *handshakeReader) Close() error { return r.f.Close() }
 
-// pacedReader reads a policy's standard error.
+// throttledReader reads a plugin's standard error at a limited rate.
 type pacedReader struct {
 	f    *os.File
 	pace *pace
 }
 
-// Read reads, and waits where there is too much.
+// Read reads from the pipe and sleeps if the rate limit is exceeded.
 func (r *pacedReader) Read(b []byte) (int, error) {
 	n, err := r.f.Read(b)
 	r.pace.take(n)
 	return n, endOf(err)
 }
 
-// Close ends a Read.
+// Close closes the pipe and unblocks Read.
 func (r *pacedReader) Close() error { return r.f.Close() }
 
-// endOf takes a file that was closed for one that has ended.
+// closedAsEOF converts os.ErrClosed to io.EOF.
 func endOf(err error) error {
 	if errors.Is(err, os.ErrClosed) {
 		return io.EOF
@@ -109,14 +110,14 @@ func endOf(err error) error {
 	return err
 }
 
-// lineWriter passes on, line by line, what the SDK hears of a policy's output.
+// lineWriter splits the output that the SDK forwards from a plugin into lines.
 type lineWriter struct {
 	pace *pace
 	line func(string)
-	rest []byte // of a line whose end has not come
+	rest []byte // the incomplete last line
 }
 
-// Write takes a piece of the output.
+// Write buffers b and calls w.line for each complete line.
 func (w *lineWriter) Write(b []byte) (int, error) {
 	w.pace.take(len(b))
 	w.rest = append(w.rest, b...)

@@ -16,18 +16,18 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// State says whether a policy can be called.
+// State is the lifecycle state of a plugin.
 type State uint8
 
-// The states of a policy.
+// The states of a plugin. Only a Ready plugin can be called.
 const (
-	Starting State = iota // it is being started again
+	Starting State = iota // being restarted
 	Ready
 	Closed
-	Failed // it cannot be started; that is tried again
+	Failed // the last start failed; the host keeps retrying
 )
 
-// String names the state.
+// String returns the state's name.
 func (s State) String() string {
 	switch s {
 	case Starting:
@@ -42,74 +42,73 @@ func (s State) String() string {
 	return "unknown"
 }
 
-// ErrUnavailable is the error of a call to a policy that is being started again. It
-// comes at once.
-var ErrUnavailable = errors.New("the policy is being started again")
+// ErrUnavailable is returned immediately by calls to a plugin that is being restarted.
+var ErrUnavailable = errors.New("plugin is restarting")
 
-// ErrLate is the error of a call that was not answered within its deadline, and ErrRefused
-// that of one which the policy itself refused.
+// ErrTimeout means that the plugin did not respond before the call's deadline. ErrRejected means that the policy
+// itself returned an error.
 var (
-	ErrLate    = errors.New("the policy did not answer")
-	ErrRefused = errors.New("the policy refuses")
+	ErrLate    = errors.New("plugin did not respond")
+	ErrRefused = errors.New("policy returned an error")
 )
 
-// ErrUnimplemented is the error of Replace of a policy that cannot: what it was asked
-// about stays.
-var ErrUnimplemented = errors.New("the policy does not have this ability")
+// ErrUnimplemented means that the policy does not implement the method that was called. If the method is Replace,
+// the objects stay in place.
+var ErrUnimplemented = errors.New("policy does not implement this method")
 
-// Plugin is a policy that runs as a program of its own. It implements
-// placement.Policy, and its methods may be called from many goroutines.
+// Plugin is a placement policy that runs in a supervised child process. It implements placement.Policy and is safe
+// for concurrent use.
 type Plugin struct {
 	host *Host
 	log  *slog.Logger
 
-	proc atomic.Pointer[process] // nil: ErrUnavailable
+	proc atomic.Pointer[process] // nil while restarting; calls then return ErrUnavailable
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	spec     Spec
 	state    State
-	err      error         // of the last failure
-	failures int           // calls that failed one after another
-	failed   time.Time     // when the last of them ended
-	pause    time.Duration // before the last start
+	err      error         // the most recent failure
+	failures int           // number of consecutive failed calls
+	failed   time.Time     // when the last counted failure ended
+	pause    time.Duration // delay before the most recent restart
 	restarts int
 	about    Status
 
 	calls, unanswered atomic.Uint64
-	spent             atomic.Int64 // nanoseconds, of all calls
+	spent             atomic.Int64 // total duration of all calls, in nanoseconds
 	slowest           atomic.Int64
 
-	wake       chan struct{} // says to watch that something is wrong
+	wake       chan struct{} // signals supervise that calls are failing
 	stopped    chan struct{}
 	background sync.WaitGroup
 }
 
 var _ placement.Policy = (*Plugin)(nil)
 
-// Status is what is known of a policy.
+// Status is a snapshot of a plugin's state and call statistics.
 type Status struct {
-	Name     string // as it calls itself
+	Name     string // the name that the plugin reports
 	Version  string
 	Program  string
 	SHA256   string
-	PID      int // 0: it does not run
+	PID      int // 0 if the plugin is not running
 	State    State
-	Err      error // of the last failure; nil where there was none since it is ready
+	Err      error // the most recent failure; nil if none since the plugin became ready
 	Calls    uint64
-	Failed   uint64 // calls without an answer in time, or with one that was wrong
+	Failed   uint64 // calls that timed out, failed or returned an invalid response
 	Restarts int
-	// Mean and Slowest are times of calls.
+	// Mean and Slowest are the mean and maximum call latency.
 	Mean, Slowest time.Duration
 	Deterministic bool
 }
 
-// Name is the name that the policy gives itself.
+// Name returns the name that the plugin reports.
 func (p *Plugin) Name() string { return p.Status().Name }
 
-// Version is the version that the policy gives itself.
+// Version returns the version that the plugin reports.
 func (p *Plugin) Version() string { return p.Status().Version }
 
-// Status returns what is known of the policy.
+// Status returns the plugin's current state and call statistics.
 func (p *Plugin) Status() Status {
 	proc := p.proc.Load()
 	p.mu.Lock()
@@ -132,24 +131,26 @@ func (p *Plugin) Status() Status {
 	return s
 }
 
-// Accepted is what a program says of a table whose options it accepts.
+// TableCapabilities is a plugin's response to Configure: the optional features that it uses for a table whose
+// options it accepts.
 type Accepted struct {
-	// ReplaceColumns are the columns whose update makes the policy be asked again.
+	// ReplaceColumns lists the columns whose update triggers a call to Replace.
 	ReplaceColumns []string
-	// ReadColumns are those whose values it looks at; nil: all.
+	// ReadColumns lists the columns that the policy reads. nil means all columns.
 	ReadColumns []string
-	// Objectwise says that an answer of Place may be given again, without a call, for an object
-	// of which the same is told, to the same partitions.
+	// Objectwise is true if a result of Place may be cached and reused for an object with the same input values, as
+	// long as the partitions are unchanged.
 	Objectwise bool
-	// Rebalances says that it wants to be asked where the busiest groups are to live.
+	// Rebalances is true if the policy wants Rebalance to be called for the table's placement groups.
 	Rebalances bool
-	// Near are other groups whose places it wants to know.
+	// Near lists the related placement groups whose locations the policy needs.
 	Near []placement.Near
-	// By is the program that has said so.
+	// Process is the plugin process that sent this response.
 	By ProgramID
 }
 
-// Reads returns the columns of a table whose values the policy looks at, ascending; nil: all.
+// ReadColumnIndexes returns the indexes of ReadColumns in the table, in ascending order. It returns nil if the
+// policy reads all columns.
 func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
 	if a.ReadColumns == nil {
 		return nil, nil
@@ -158,7 +159,7 @@ func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
 	for _, name := range a.ReadColumns {
 		c := table.Column(name)
 		if c < 0 || name == "" {
-			return nil, fmt.Errorf("it reads column %q, which the table does not have", Clip(name, maxName))
+			return nil, fmt.Errorf("policy reads column %q, which does not exist in the table", Clip(name, maxName))
 		}
 		columns = append(columns, c)
 	}
@@ -166,11 +167,11 @@ func (a *Accepted) Reads(table *placement.Table) ([]int, error) {
 	return slices.Compact(columns), nil
 }
 
-// ProgramID tells a program that was started from all others of its host, also from the same
-// one started again; 0 is none.
+// ProcessID uniquely identifies one start of a plugin within a Host; a restart gets a new ID. It is not an OS
+// process ID. 0 means no process.
 type ProgramID uint64
 
-// Running is the program that answers now; 0 where none does.
+// CurrentProcess returns the ID of the process that now serves calls, or 0 if there is none.
 func (p *Plugin) Running() ProgramID {
 	if proc := p.proc.Load(); proc != nil {
 		return proc.id
@@ -178,7 +179,7 @@ func (p *Plugin) Running() ProgramID {
 	return 0
 }
 
-// Configure checks the options of a table. A wrong option is a *placement.OptionError.
+// Configure validates a table's options. It returns a *placement.OptionError if an option is invalid.
 func (p *Plugin) Configure(ctx context.Context, options placement.Options, table placement.Table) (accepted Accepted, err error) {
 	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *process) error {
 		var err error
@@ -188,47 +189,47 @@ func (p *Plugin) Configure(ctx context.Context, options placement.Options, table
 	return accepted, err
 }
 
-// Place asks the policy about objects of a table without options.
+// Place implements placement.Policy. It is PlaceWith for a table without options.
 func (p *Plugin) Place(ctx context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	return p.PlaceWith(ctx, nil, b)
 }
 
-// PlaceWith asks the policy about objects of a table with these options. The answer has
-// as many placements as the batch has objects.
+// PlaceWith places new objects of a table that has the given options. It returns one placement for each object of
+// the batch.
 func (p *Plugin) PlaceWith(ctx context.Context, options placement.Options, b *placement.Batch) ([]placement.Placement, error) {
 	answer, err := p.Ask(ctx, Question{Options: options, Batch: b})
 	return answer.Placements, err
 }
 
-// Replace asks where objects are to live that have changed.
+// Replace returns the partitions that updated objects should be relocated to.
 func (p *Plugin) Replace(ctx context.Context, options placement.Options, b *placement.Batch) ([]placement.Placement, error) {
 	answer, err := p.Ask(ctx, Question{Options: options, Batch: b, Replace: true})
 	return answer.Placements, err
 }
 
-// Question is one call of a policy.
+// PlaceRequest is the input of one Place or Replace call to a plugin.
 type Question struct {
-	Options placement.Options // of the table
+	Options placement.Options // the table's options
 	Batch   *placement.Batch
-	Replace bool // the objects have changed; otherwise they are to be placed
-	// Columns are those whose values the question is to have, ascending, because the program
-	// To reads no others; nil: all.
+	Replace bool // call Replace for updated objects instead of Place
+	// Columns lists, in ascending order, the indexes of the columns to send. These are the columns that Process
+	// declared that it reads. nil means all columns.
 	Columns []int
-	// To is the program that the question is meant for; 0: any.
+	// Process is the plugin process that the request was prepared for. 0 means any process.
 	To ProgramID
 }
 
-// Answer is what a policy says.
+// PlaceResponse is a plugin's response to a PlaceRequest.
 type Answer struct {
-	Placements []placement.Placement // as many as the batch has objects
-	Version    string                // that the answering program gives itself
+	Placements []placement.Placement // one for each object of the batch
+	Version    string                // version of the plugin that responded
 }
 
-// ErrAnother is the error of a question that was meant for another program than the one that
-// answers now. Nobody was asked.
-var ErrAnother = errors.New("another program of the policy answers now")
+// ErrProcessChanged means that a request was not sent because the plugin has been restarted or upgraded since the
+// request was prepared.
+var ErrAnother = errors.New("plugin process has changed")
 
-// Ask asks the policy.
+// Send sends a request to the plugin and waits up to Config.CallTimeout for the response.
 func (p *Plugin) Ask(ctx context.Context, q Question) (answer Answer, err error) {
 	err = p.call(ctx, p.host.cfg.CallTimeout, func(ctx context.Context, proc *process) error {
 		if q.To != 0 && q.To != proc.id {
@@ -244,7 +245,7 @@ func (p *Plugin) Ask(ctx context.Context, q Question) (answer Answer, err error)
 		}
 		placed, ok := placement.PlacementsOf(said, len(q.Batch.Objects), clipReason)
 		if !ok {
-			return &wrongAnswer{fmt.Sprintf("it gave %d placements for %d objects, with %d reasons", len(said.GetPartitions()), len(q.Batch.Objects), len(said.GetReasons()))}
+			return &wrongAnswer{fmt.Sprintf("got %d placements for %d objects, with %d reasons", len(said.GetPartitions()), len(q.Batch.Objects), len(said.GetReasons()))}
 		}
 		answer = Answer{Placements: placed, Version: proc.about.GetVersion()}
 		return nil
@@ -252,8 +253,8 @@ func (p *Plugin) Ask(ctx context.Context, q Question) (answer Answer, err error)
 	return answer, err
 }
 
-// Rebalance asks the policy which of the busiest groups are to live elsewhere. No statement waits for it: it may take as
-// long as a start.
+// Rebalance asks the policy which of the busiest placement groups to move. No statement waits for this call, so its
+// deadline is the longer Config.StartTimeout.
 func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *placement.Balance) (moves []placement.Move, version string, err error) {
 	err = p.call(ctx, p.host.cfg.StartTimeout, func(ctx context.Context, proc *process) error {
 		said, err := proc.policy.Rebalance(ctx, b.Message(options))
@@ -262,7 +263,7 @@ func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *pl
 		}
 		moves, version = placement.MovesOf(said, clipReason), proc.about.GetVersion()
 		if slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Group >= len(b.Groups) }) {
-			return &wrongAnswer{fmt.Sprintf("it moves a group that it was not told of; these were %d", len(b.Groups))}
+			return &wrongAnswer{fmt.Sprintf("move refers to a group that is not among the %d in the request", len(b.Groups))}
 		}
 		return nil
 	})
@@ -271,12 +272,12 @@ func (p *Plugin) Rebalance(ctx context.Context, options placement.Options, b *pl
 
 func clipReason(reason string) string { return Clip(reason, MaxReason) }
 
-// wrongAnswer is an answer that does not fit the question.
+// invalidResponseError reports a response that does not match its request.
 type wrongAnswer struct{ what string }
 
-func (w *wrongAnswer) Error() string { return "the policy's answer is wrong: " + w.what }
+func (w *wrongAnswer) Error() string { return "invalid response from plugin: " + w.what }
 
-// call calls the program, within a deadline, and counts what becomes of it.
+// call runs f against the current process with a deadline, and records the latency and the outcome.
 func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.Context, *process) error) error {
 	p.calls.Add(1)
 	proc := p.proc.Load()
@@ -301,7 +302,7 @@ func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.C
 	case errors.Is(err, ErrAnother):
 		return err
 	case ctx.Err() != nil && took < limit:
-		return ctx.Err() // the caller's own end says nothing of the policy
+		return ctx.Err() // the caller gave up; this is not the plugin's failure
 	}
 	p.unanswered.Add(1)
 	told := asTold(err, limit)
@@ -309,20 +310,20 @@ func (p *Plugin) call(ctx context.Context, limit time.Duration, f func(context.C
 	return told
 }
 
-// awaitDeadline waits for the end of a context whose deadline has passed: the program has the same
-// deadline, and may have noticed first.
+// awaitDeadline waits for ctx to be done if its deadline has already passed. The plugin receives the same deadline
+// and may report the timeout before the local timer fires.
 func awaitDeadline(ctx context.Context) {
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
 		<-ctx.Done()
 	}
 }
 
-// asTold makes the error of a call one for people.
+// translateRPCError converts a gRPC error to one of this package's errors, with a message suitable for users.
 func asTold(err error, limit time.Duration) error {
 	switch status.Code(err) {
 	case codes.DeadlineExceeded:
 		return fmt.Errorf("%w within %s", ErrLate, limit)
-	case codes.Canceled, codes.Unavailable: // it was killed, or has ended
+	case codes.Canceled, codes.Unavailable: // the process was killed or has exited
 		return ErrUnavailable
 	case codes.Unimplemented:
 		return ErrUnimplemented
@@ -342,9 +343,9 @@ func (p *Plugin) succeeded(proc *process) {
 	}
 }
 
-// note counts the failure of a call that began at a time. What the policy itself says,
-// and a wrong answer, leave the program alone; no answer does not. Calls that fail
-// together count as one: all of them wait where the machine is busy.
+// recordFailure counts a failed call and wakes the supervisor if the plugin should be restarted. Only timeouts and
+// transport errors count; errors from the policy and invalid responses do not. Overlapping calls count as one
+// failure, because a busy machine delays all of them at once.
 func (p *Plugin) note(proc *process, began time.Time, err, told error) {
 	code := status.Code(err)
 	if code == codes.Unavailable {
@@ -374,7 +375,7 @@ func (p *Plugin) note(proc *process, began time.Time, err, told error) {
 	}
 }
 
-// Close ends the policy. Calling it again is harmless.
+// Close stops the plugin. It is idempotent.
 func (p *Plugin) Close() {
 	p.mu.Lock()
 	if p.state != Closed {

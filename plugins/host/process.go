@@ -21,11 +21,10 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// killPatience is how long go-plugin may take to tidy up behind a process that was
-// killed.
+// killCleanupTimeout limits how long the host waits for go-plugin to clean up after a killed process.
 const killPatience = 5 * time.Second
 
-// process is a running policy.
+// pluginProcess is one running instance of a plugin, together with its gRPC clients.
 type process struct {
 	id      ProgramID
 	spec    Spec
@@ -40,7 +39,7 @@ type process struct {
 	killed  sync.Once
 }
 
-// start starts a program and asks it who it is.
+// start launches a plugin, connects to it and calls Describe.
 func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process, error) {
 	path, sum, err := h.Check(spec)
 	if err != nil {
@@ -80,7 +79,7 @@ func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-time.After(2 * h.cfg.StartTimeout):
-		err = errors.New("it did not start in time")
+		err = errors.New("startup timed out")
 	}
 	if err != nil {
 		p.kill()
@@ -89,16 +88,16 @@ func (h *Host) start(ctx context.Context, spec Spec, log *slog.Logger) (*process
 	return p, nil
 }
 
-// Refusal is the error of a program that does not accept the policy's own options.
+// InitError reports that a plugin rejected its policy-wide options.
 type Refusal struct{ Why string }
 
-// Error says what the program says.
+// Error returns the plugin's message.
 func (r *Refusal) Error() string { return r.Why }
 
-// SQLState is 22023, invalid_parameter_value.
+// SQLState returns 22023 (invalid_parameter_value).
 func (r *Refusal) SQLState() string { return "22023" }
 
-// connect does the handshake and the first call.
+// connect performs the handshake and calls Describe.
 func (p *process) connect(ctx context.Context, limit time.Duration) error {
 	rpc, err := p.client.Client()
 	if err != nil {
@@ -106,7 +105,7 @@ func (p *process) connect(ctx context.Context, limit time.Duration) error {
 	}
 	g, ok := rpc.(*plugin.GRPCClient)
 	if !ok {
-		return errors.New("it does not speak gRPC")
+		return errors.New("plugin does not use gRPC")
 	}
 	p.policy, p.health = placementpb.NewPolicyClient(g.Conn), grpc_health_v1.NewHealthClient(g.Conn)
 	p.talks.policy = p.policy
@@ -114,7 +113,7 @@ func (p *process) connect(ctx context.Context, limit time.Duration) error {
 	defer cancel()
 	about, err := p.policy.Describe(ctx, &placementpb.DescribeRequest{Name: p.spec.Name, Options: p.spec.Options})
 	if err != nil {
-		return fmt.Errorf("it does not say who it is: %w", err)
+		return fmt.Errorf("could not get plugin description: %w", err)
 	}
 	if about.GetError() != "" {
 		return &Refusal{Clip(about.GetError(), maxText)}
@@ -124,16 +123,16 @@ func (p *process) connect(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-// alive asks for the policy's health, within ctx.
+// checkHealth runs a gRPC health check and returns an error unless the plugin is serving.
 func (p *process) alive(ctx context.Context) error {
 	answer, err := p.health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: plugin.GRPCServiceName})
 	if err == nil && answer.GetStatus() != grpc_health_v1.HealthCheckResponse_SERVING {
-		return fmt.Errorf("its health is %s", answer.GetStatus())
+		return fmt.Errorf("health status is %s", answer.GetStatus())
 	}
 	return err
 }
 
-// configure checks the options of a table.
+// configure calls the plugin's Configure method for a table.
 func (p *process) configure(ctx context.Context, options placement.Options, table placement.Table) (Accepted, error) {
 	answer, err := p.policy.Configure(ctx, &placementpb.ConfigureRequest{Table: table.Message(), Options: options})
 	if err != nil {
@@ -156,17 +155,17 @@ func (p *process) replace(ctx context.Context, q *Question) (*placementpb.PlaceR
 	return p.policy.Replace(ctx, q.Batch.Message(q.Options, q.Columns))
 }
 
-// exited is closed when the process has ended.
+// exited returns a channel that is closed when the process has exited.
 func (p *process) exited() <-chan struct{} { return p.child.ended }
 
-// kill ends the process and what it has started, at once, and tidies up.
+// kill immediately kills the process and its process group, and releases go-plugin's resources.
 func (p *process) kill() {
 	p.killed.Do(func() {
 		p.child.killNow()
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			p.client.Kill() // the process is dead: this only tidies up
+			p.client.Kill() // the process is already dead; this only cleans up
 		}()
 		select {
 		case <-done:

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// healthMisses is the number of health checks in a row that may fail.
+// maxHealthMisses is the number of consecutive failed health checks after which a plugin is restarted.
 const healthMisses = 2
 
-// watch keeps the program running until Close.
+// supervise monitors the process and restarts it whenever it fails, until Close is called.
 func (p *Plugin) watch() {
 	ticker := time.NewTicker(p.host.cfg.HealthInterval)
 	defer ticker.Stop()
@@ -28,36 +28,37 @@ func (p *Plugin) watch() {
 		case <-p.stopped:
 			return
 		case <-proc.exited():
-			p.lose(proc, errors.New("the program has ended"))
+			p.lose(proc, errors.New("plugin process exited"))
 		case <-p.wake:
 			p.mu.Lock()
 			err := p.err
 			broken := p.failures >= p.host.cfg.MaxFailures
 			p.mu.Unlock()
 			if broken {
-				p.lose(proc, fmt.Errorf("it does not answer: %w", err))
+				p.lose(proc, fmt.Errorf("plugin is not responding: %w", err))
 			}
 		case <-ticker.C:
 			if err := p.check(proc); err == nil {
 				misses = 0
 			} else if misses++; misses >= healthMisses {
-				p.lose(proc, fmt.Errorf("it does not answer a health check: %w", err))
+				p.lose(proc, fmt.Errorf("health check failed: %w", err))
 			}
 		}
 	}
 }
 
-// check asks for the program's health, with a deadline.
+// checkHealth runs one health check, limited by Config.HealthTimeout.
 func (p *Plugin) check(proc *process) error {
 	ctx, cancel := context.WithTimeout(context.Background(), p.host.cfg.HealthTimeout)
 	defer cancel()
 	return proc.alive(ctx)
 }
 
-// lose gives a program up and kills it. From here on calls fail at once.
+// abandonProcess takes a failed process out of service and kills it. Calls then fail immediately until a new
+// process is installed.
 func (p *Plugin) lose(proc *process, why error) {
 	if !p.proc.CompareAndSwap(proc, nil) {
-		return // it was swapped meanwhile
+		return // SwitchTo has already replaced it
 	}
 	p.mu.Lock()
 	p.err, p.failures = why, 0
@@ -68,11 +69,12 @@ func (p *Plugin) lose(proc *process, why error) {
 		p.pause = 0
 	}
 	p.mu.Unlock()
-	p.log.Warn("the placement policy is started again", "reason", why)
+	p.log.Warn("restarting placement policy", "reason", why)
 	proc.kill()
 }
 
-// restart starts the program until that succeeds, with back-off; false after Close.
+// restart tries to start the plugin, with backoff, until it succeeds. It returns false if the Plugin is closed
+// first.
 func (p *Plugin) restart() bool {
 	for {
 		select {
@@ -81,7 +83,7 @@ func (p *Plugin) restart() bool {
 		case <-time.After(p.nextPause()):
 		}
 		if p.proc.Load() != nil {
-			return true // Adopt was quicker
+			return true // SwitchTo installed a process in the meantime
 		}
 		p.mu.Lock()
 		spec := p.spec
@@ -103,11 +105,11 @@ func (p *Plugin) restart() bool {
 			p.state = Failed
 		}
 		p.mu.Unlock()
-		p.log.Warn("the placement policy cannot be started", "error", err)
+		p.log.Warn("could not start placement policy", "error", err)
 	}
 }
 
-// nextPause doubles the pause before a start.
+// nextBackoff doubles the restart delay, within the configured limits, and returns it.
 func (p *Plugin) nextPause() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,7 +117,7 @@ func (p *Plugin) nextPause() time.Duration {
 	return p.pause
 }
 
-// start starts a program; Close interrupts it.
+// start launches a new process. Close interrupts it.
 func (p *Plugin) start(spec Spec) (*process, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*p.host.cfg.StartTimeout)
 	defer cancel()
@@ -129,7 +131,7 @@ func (p *Plugin) start(spec Spec) (*process, error) {
 	return p.host.start(ctx, spec, p.log)
 }
 
-// install puts a program in the place of another.
+// install makes proc the current process. It returns false if the current process is no longer old.
 func (p *Plugin) install(old, proc *process) bool {
 	if !p.proc.CompareAndSwap(old, proc) {
 		return false
@@ -140,11 +142,11 @@ func (p *Plugin) install(old, proc *process) bool {
 		p.state = Ready
 	}
 	p.mu.Unlock()
-	p.log.Info("the placement policy is ready", "version", proc.about.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
+	p.log.Info("placement policy is ready", "version", proc.about.GetVersion(), "program", proc.spec.Program, "pid", proc.child.pid())
 	return true
 }
 
-// retire ends a program when the calls that it may still answer are over.
+// retire kills a replaced process after its calls in flight have had time to finish.
 func (p *Plugin) retire(old *process) {
 	select {
 	case <-time.After(2 * p.host.cfg.CallTimeout):

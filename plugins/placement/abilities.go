@@ -2,91 +2,95 @@ package placement
 
 import "context"
 
-// Replacer is an optional ability of a Policy: it is asked again when an object
-// changes.
+// Replacer is an optional interface of a Policy that relocates objects after they are updated.
 type Replacer interface {
-	// ReplaceColumns names the columns of the table whose update makes ssmr ask.
+	// ReplaceColumns names the columns to watch. ssmr calls Replace after an update of any of them.
 	ReplaceColumns(table Table) []string
-	// Replace says where each object of the batch is to live now. The answer 0, or
-	// the object's Current, lets it stay. Values are those after the update.
+	// Replace returns the partition that each object of the batch should now be in. Partition 0, or the object's
+	// Current partition, leaves the object in place. The batch holds the column values after the update.
 	Replace(ctx context.Context, batch *Batch) ([]Placement, error)
 }
 
-// Reader is an optional ability of a Policy: it says which values it looks at, so that no
-// others are sent to it. With large rows, that is most of what a question costs.
+// Reader is an optional interface of a Policy that declares which columns the policy reads, so that the server
+// sends no others. With large rows, sending the values is most of the cost of a call.
 type Reader interface {
-	// ReadColumns names the columns of the table whose values Place and Replace look at,
-	// those of the key among them where they do. All others are NULL in a Batch.
+	// ReadColumns names the columns that Place and Replace read. Primary key columns must be listed too if the
+	// policy reads them. All other columns are NULL in a Batch.
 	ReadColumns(table Table) []string
 }
 
-// Objectwise is an optional ability of a Reader: it claims that the answer of Place about an
-// object follows from the table, the hint, the partitions, and what it is told of that object
-// (its Home and the values that the policy reads), whatever else is in the Batch and whatever
-// was asked before. An answer may then be given again without a call, until what policies are
-// told of partitions changes, which is after some seconds. So it is worth most where few
-// different values are read, and not the key.
+// Objectwise is an optional interface of a Reader that lets the server cache the results of Place. By returning
+// true, the policy promises that an object's placement depends only on the table, the hint, the partitions, the
+// object's Home and the columns that the policy reads. It must not depend on other objects in the Batch or on
+// earlier calls.
+//
+// The server discards the cache when the partition statistics change, which happens every few seconds. Caching
+// therefore helps most if the policy reads columns with few distinct values, rather than the primary key.
 type Objectwise interface {
 	Objectwise() bool
 }
 
-// Neighbor is an optional ability of a Policy: it places objects by where other groups live.
+// Neighbor is an optional interface of a Policy that places objects according to the locations of related placement
+// groups.
 type Neighbor interface {
-	// Near names, for an object of the table, groups that it has to do with. Object.Near says where they are.
+	// Near declares which placement groups are related to an object of the table. The server reports their
+	// partitions in Object.Near, in the same order.
 	Near(table Table) []Near
 }
 
-// Near is the group of a name ("rooms", in the schema of the table) whose key is in columns of the
-// object: as many as tell the groups apart, of the same types.
+// Near describes how to find a placement group that is related to an object, much like a foreign key. Group is a
+// group name in the table's schema, such as "rooms". Columns are the object's columns that hold the group's key;
+// they must match the key in number and types.
 type Near struct {
 	Group   string
 	Columns []string
 }
 
-// Rebalancer is an optional ability of a Policy: it moves groups by what is asked of them.
+// Rebalancer is an optional interface of a Policy that moves placement groups according to their traffic.
 type Rebalancer interface {
-	// Rebalance is called every few seconds, on one node, with the groups that get the most commands. It returns those
-	// that are to live elsewhere, the most important first: how many move is bounded by the
-	// table's budget (move_limit, move_bytes_limit, move_cooldown).
+	// Rebalance is called every few seconds, on one node, with the busiest placement groups. It returns the moves
+	// that it wants, most important first, because the table's move budget (move_limit, move_bytes_limit,
+	// move_cooldown) may not allow all of them.
 	Rebalance(ctx context.Context, balance *Balance) ([]Move, error)
 }
 
-// Balance is what one call of Rebalance is about: the groups of one name.
+// Balance is the input of one Rebalance call. It covers the placement groups that share one group name.
 type Balance struct {
-	Table *Table // the first one that has the groups
-	// Partitions are all partitions, in ascending order of their ids. Never empty.
+	Table *Table // the first table that uses this group name
+	// Partitions lists all partitions in ascending order of ID. It is never empty.
 	Partitions []Partition
-	// Groups are those that get the most commands, those first.
+	// Groups lists the placement groups that receive the most commands, busiest first.
 	Groups []Group
 }
 
-// Group is a group of rows that is in use.
+// Group describes the location, size and traffic of a placement group that is in use.
 type Group struct {
-	Key       []string // the values of Table.Group, as PostgreSQL writes them
-	Partition uint32   // where it lives
-	// Objects and Bytes are what it has in all tables; both are 0 where that was too much to count.
+	Key       []string // values of the Table.Group columns, in PostgreSQL's text format
+	Partition uint32   // the partition that currently holds the group
+	// Objects and Bytes are the group's size across all of its tables. Both are 0 if the group was too large to
+	// count.
 	Objects, Bytes    int64
 	CommandsPerSecond float64
-	Pinned            bool // a user has moved it by hand: it stays
+	Pinned            bool // a user moved the group manually, so the policy cannot move it
 }
 
-// Move says where a group is to live.
+// Move asks the server to move a placement group to another partition.
 type Move struct {
-	Group     int // index of Balance.Groups
+	Group     int // index into Balance.Groups
 	Partition uint32
-	Reason    string // in words, for people who ask later
+	Reason    string // human-readable explanation, kept in the placement history
 }
 
-// Initializer is an optional ability of a Policy: it takes options of its own, those
-// of CREATE PLACEMENT POLICY ... WITH (...) and of the configuration file.
+// Initializer is an optional interface of a Policy that accepts policy-wide options. They come from CREATE
+// PLACEMENT POLICY ... WITH (...) and from the configuration file.
 type Initializer interface {
-	// Initialize is called once, before all else. An error is an *OptionError where an
-	// option is wrong.
+	// Initialize is called once, before the policy is used for any table. It should return an *OptionError if an
+	// option is invalid.
 	Initialize(options Options) error
 }
 
-// Deterministic is an optional ability of a Policy: it claims that the same batch
-// always gets the same answer.
+// Deterministic is an optional interface of a Policy. By returning true, the policy promises to return the same
+// placements whenever it is given the same batch.
 type Deterministic interface {
 	Deterministic() bool
 }

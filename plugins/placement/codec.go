@@ -10,14 +10,14 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// codec is gRPC's for protobuf but for questions, of which it reads the objects itself: texts
-// that follow each other are cut from one string. Otherwise the texts of a hundred rows are
-// half of what a policy's program does for them.
+// placeRequestCodec wraps gRPC's protobuf codec with a faster decoder for the objects of a PlaceRequest. Adjacent
+// column values are sliced from one shared string instead of being allocated separately. Without this, allocating
+// the values is half of a plugin's work for a hundred rows.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2(proto.Name)} }
 
-// Unmarshal reads a message.
+// Unmarshal decodes data into v, using the fast path if v is a PlaceRequest.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	r, ok := v.(*placementpb.PlaceRequest)
 	if !ok {
@@ -28,7 +28,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return unmarshalQuestion(buffer.ReadOnlyData(), r)
 }
 
-// Numbers of fields that are read here.
+// Field numbers from placement.proto that the hand-written decoder needs.
 const (
 	questionObjects = 3
 	objectHomes     = 1
@@ -42,8 +42,8 @@ const (
 	valuesNulls     = 3
 )
 
-// unmarshalQuestion is protobuf.Unmarshal, but that it drops what nobody knows, and does not
-// look whether texts are UTF-8.
+// unmarshalPlaceRequest works like protobuf.Unmarshal, except that it discards unknown fields and does not check
+// that column values are valid UTF-8.
 func unmarshalQuestion(b []byte, r *placementpb.PlaceRequest) error {
 	m := message{bytes: b}
 	var others []byte
@@ -62,7 +62,7 @@ func unmarshalQuestion(b []byte, r *placementpb.PlaceRequest) error {
 	if err := (protobuf.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(others, r); err != nil {
 		return err
 	}
-	for _, f := range objects { // several are to be read as if they were one
+	for _, f := range objects { // protobuf merges repeated occurrences of a message field
 		if r.Objects == nil {
 			r.Objects = new(placementpb.Objects)
 		}
@@ -73,18 +73,19 @@ func unmarshalQuestion(b []byte, r *placementpb.PlaceRequest) error {
 	return nil
 }
 
-// message is one that is read.
+// wireMessage is an encoded protobuf message that is being decoded.
 type message struct {
 	bytes []byte
-	// piece is a part of it as text.
+	// chunk is a string copy of bytes[begin:end], from which column values are sliced.
 	piece      string
 	begin, end int
 }
 
-// pieceBytes bounds what a policy keeps with a text that it keeps.
+// chunkBytes is the size of a shared string. It limits how much memory stays reachable if a policy retains one
+// short value.
 const pieceBytes = 1 << 10
 
-// text is a part of the message.
+// text returns bytes[from:to] as a string, sliced from the current chunk if possible.
 func (m *message) text(from, to int) string {
 	if from < m.begin || to > m.end {
 		m.begin, m.end = from, max(to, min(from+pieceBytes, len(m.bytes)))
@@ -93,14 +94,14 @@ func (m *message) text(from, to int) string {
 	return m.piece[from-m.begin : to-m.begin]
 }
 
-// field is a field of a message: it begins at begin, its value is from..to.
+// wireField locates a field in an encoded message. Its tag starts at offset begin, and its value is bytes[from:to].
 type field struct {
 	number          protowire.Number
 	kind            protowire.Type
 	begin, from, to int
 }
 
-// fields calls read for each field between two places.
+// fields calls read for each field in bytes[from:to].
 func (m *message) fields(from, to int, read func(field) error) error {
 	for from < to {
 		f := field{begin: from}
@@ -166,7 +167,7 @@ func (m *message) values(of field, v *placementpb.Values) error {
 	})
 }
 
-// numbers reads a number, or a list of them in one field.
+// numbers decodes a single varint or a packed list of varints, and calls add for each.
 func (m *message) numbers(f field, add func(uint64)) error {
 	if f.kind != protowire.VarintType && f.kind != protowire.BytesType {
 		return nil

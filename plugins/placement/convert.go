@@ -2,7 +2,7 @@ package placement
 
 import "github.com/ssmr/ssmr/plugins/placement/placementpb"
 
-// TableOf understands a table as it is sent; nil is a table without a name.
+// TableOf converts a protobuf table to a Table. A nil message yields an empty Table.
 func TableOf(t *placementpb.Table) Table {
 	table := Table{
 		Schema: t.GetSchema(), Name: t.GetName(), Key: t.GetKey(), Columns: make([]Column, len(t.GetColumns())),
@@ -14,7 +14,7 @@ func TableOf(t *placementpb.Table) Table {
 	return table
 }
 
-// Message is the table as it is sent.
+// Message converts the table to its protobuf form.
 func (t *Table) Message() *placementpb.Table {
 	m := &placementpb.Table{
 		Schema: t.Schema, Name: t.Name, Key: t.Key, Columns: make([]*placementpb.Column, len(t.Columns)),
@@ -26,14 +26,14 @@ func (t *Table) Message() *placementpb.Table {
 	return m
 }
 
-// BatchOf understands a batch as it is sent. Objects have a value for each column, NULL
-// where none came.
+// BatchOf converts a protobuf request to a Batch. Every object gets a value for every column; columns that were not
+// sent are NULL.
 func BatchOf(r *placementpb.PlaceRequest) *Batch {
 	table := TableOf(r.GetTable())
 	return batchOf(&table, partitionsOf(r.GetPartitions()), r)
 }
 
-// batchOf understands the rest of a batch.
+// batchOf is like BatchOf, but takes a table and partitions that are already converted.
 func batchOf(table *Table, partitions []Partition, r *placementpb.PlaceRequest) *Batch {
 	sent := r.GetObjects()
 	b := &Batch{
@@ -47,7 +47,7 @@ func batchOf(table *Table, partitions []Partition, r *placementpb.PlaceRequest) 
 	}
 	for _, v := range sent.GetValues() {
 		if int(v.GetColumn()) >= n || len(v.Texts) > len(b.Objects) {
-			continue // it is of no column, or of no object
+			continue // unknown column, or more values than objects
 		}
 		for i, text := range v.Texts {
 			if i >= len(v.Nulls) || !v.Nulls[i] {
@@ -87,15 +87,15 @@ func partitionsOf(sent []*placementpb.Partition) []Partition {
 	return partitions
 }
 
-// Message is the batch as it is sent, with the options of its table, and with the values of
-// some columns; all where columns is nil.
+// Message converts the batch and its table's options to a protobuf request. It includes only the values of the
+// given columns, or of all columns if columns is nil.
 func (b *Batch) Message(options Options, columns []int) *placementpb.PlaceRequest {
 	m := b.ObjectsMessage(columns)
 	m.Table, m.Options, m.Partitions = b.Table.Message(), options, b.PartitionsMessage()
 	return m
 }
 
-// PartitionsMessage is the partitions as they are sent.
+// PartitionsMessage converts the batch's partitions to their protobuf form.
 func (b *Batch) PartitionsMessage() []*placementpb.Partition { return partitionsMessage(b.Partitions) }
 
 func partitionsMessage(partitions []Partition) []*placementpb.Partition {
@@ -109,12 +109,12 @@ func partitionsMessage(partitions []Partition) []*placementpb.Partition {
 	return m
 }
 
-// ObjectsMessage is the batch as it is sent, without its table and its partitions.
+// ObjectsMessage is like Message, but omits the table, its options and the partitions.
 func (b *Batch) ObjectsMessage(columns []int) *placementpb.PlaceRequest {
 	return &placementpb.PlaceRequest{Hint: b.Hint, DryRun: b.DryRun, Objects: b.message(columns)}
 }
 
-// message is the objects as they are sent.
+// message converts the batch's objects to their column-oriented protobuf form.
 func (b *Batch) message(columns []int) *placementpb.Objects {
 	n := len(b.Objects)
 	m := &placementpb.Objects{Homes: make([]uint32, n)}
@@ -158,7 +158,7 @@ func (b *Batch) message(columns []int) *placementpb.Objects {
 	return m
 }
 
-// answerOf is placements as they are sent: a reason that many share is sent once.
+// encodePlacements converts placements to a protobuf response, in which each distinct reason appears only once.
 func answerOf(placed []Placement) *placementpb.PlaceResponse {
 	m := &placementpb.PlaceResponse{Partitions: make([]uint32, len(placed)), ReasonOf: make([]uint32, len(placed))}
 	known := make(map[string]uint32)
@@ -179,8 +179,9 @@ func answerOf(placed []Placement) *placementpb.PlaceResponse {
 	return m
 }
 
-// PlacementsOf understands an answer about so many objects; ok is false where it does not fit
-// them. Each text of a reason goes through clip once.
+// PlacementsOf converts a protobuf response to placements. ok is false if the response is malformed or does not
+// cover exactly the given number of objects. clip is applied once to each reason in the response, so that the
+// caller can limit its length.
 func PlacementsOf(m *placementpb.PlaceResponse, objects int, clip func(string) string) (placed []Placement, ok bool) {
 	reasons, of := m.GetReasons(), m.GetReasonOf()
 	switch {

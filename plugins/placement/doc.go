@@ -1,25 +1,48 @@
-// Package placement is the contract between ssmr and placement policies: what
-// the author of a policy imports. It imports nothing of ssmr.
+// Package placement is the SDK for writing placement policies. It depends on no other part of ssmr except its own
+// protobuf package.
 //
-// A policy chooses, for every object that is created, the partition that it
-// lives in. Objects that are used together should live together: a statement
-// that touches one partition is one log entry, whatever it does.
+// ssmr stores each row as an object in one partition. A placement policy chooses that partition when the row is
+// inserted. Rows that are used together should be stored together, because a statement that touches only one
+// partition commits with a single Raft log entry.
+//
+// # Writing a policy
+//
+// Implement [Policy] and pass it to [Serve]. The resulting executable is a plugin, which ssmr-server starts as a
+// child process and calls over gRPC. The command "ssmr-server plugin init" generates a working module to start
+// from.
 //
 //	type byRegion struct{}
 //
 //	func (byRegion) Name() string    { return "region" }
 //	func (byRegion) Version() string { return "1" }
 //	func (byRegion) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
-//		region := b.Table.Column("region")
-//		...
+//	    region := b.Table.Column("region")
+//	    ...
 //	}
 //
-// The contract grows by small optional interfaces beside Policy, which a policy
-// implements if it has the ability: Configurer takes options of the table's WITH
-// clause, Reader says which columns it looks at, so that only those are sent, Static says that
-// homes follow from the key alone.
+//	func main() { placement.Serve(byRegion{}) }
 //
-// A policy is never called by a replicated state machine: its answer is checked
-// and then logged. So it may be slow, random or wrong at the price of a slow or
-// badly placed create, never of a wrong answer.
+// A policy may also implement any of these optional interfaces:
+//
+//   - [Initializer] accepts the options of CREATE PLACEMENT POLICY.
+//   - [Configurer] accepts the options of a table's WITH clause.
+//   - [Reader] names the columns that the policy reads, so that only those are sent.
+//   - [Objectwise] lets the server cache placements.
+//   - [Replacer] relocates a row after an update.
+//   - [Neighbor] asks for the locations of related placement groups.
+//   - [Rebalancer] moves placement groups according to their traffic.
+//   - [Deterministic] declares that equal batches get equal placements.
+//   - [Static] declares that placement depends only on the primary key (built-in policies only).
+//
+// # Terms
+//
+// An object's home is the partition that a hash of its primary key selects. A placement group is a set of rows,
+// possibly from several tables, that share a primary key prefix and are placed and moved as a unit. A table's
+// fallback policy (hash by default) places new rows if the table's own policy fails.
+//
+// # Safety
+//
+// Replicated state machines never call a policy. The server validates the policy's choice and then writes it to the
+// log. A slow, random or faulty policy can therefore delay an insert or place a row badly, but it cannot cause a
+// wrong query result.
 package placement

@@ -5,36 +5,33 @@ import (
 	"fmt"
 )
 
-// Policy chooses the partitions that new objects live in. It is asked when
-// objects are created, in batches, and never when they are read or updated.
+// Policy chooses the partitions for new objects (rows). ssmr calls it in batches when objects are created, and
+// never to serve a read or an update.
 //
-// Its methods may be called from many goroutines at once. What a policy answers
-// is checked before it is used: a partition that does not exist, or that does
-// not accept objects, is answered with the table's fall-back instead.
+// Its methods must be safe for concurrent use. The server validates every placement. If the chosen partition does
+// not exist or does not accept objects, the table's fallback policy places the object instead.
 type Policy interface {
-	// Name is the name that WITH (placement = '<name>') gives.
+	// Name returns the name by which tables select the policy: WITH (placement = '<name>').
 	Name() string
-	// Version tells two versions of a policy apart, for people.
+	// Version returns a human-readable version of the policy.
 	Version() string
-	// Place chooses a partition for each object of the batch, in its order. An
-	// error fails the whole batch.
+	// Place returns one placement for each object of the batch, in the same order. An error fails the whole batch.
 	Place(ctx context.Context, batch *Batch) ([]Placement, error)
 }
 
-// Configurer is an optional ability of a Policy: it takes options.
+// Configurer is an optional interface of a Policy that accepts per-table options.
 type Configurer interface {
-	// Configure checks the options that a table gives, and returns the policy to
-	// use for this table. An error is an *OptionError where an option is wrong.
+	// Configure validates a table's options and returns the policy to use for that table. It should return an
+	// *OptionError if an option is invalid.
 	Configure(options Options, table Table) (Policy, error)
 }
 
-// Static is an optional ability of a Policy: where it holds, the home of an
-// object follows from its key alone, so that the objects of the table need no
-// entries in the oracle's directory and Place is not called.
+// Static is an optional interface of a Policy whose placement depends only on the primary key. Any node can compute
+// the partition of a statically placed object, so the object needs no entry in the cluster's location directory and
+// Place is not called.
 type Static interface {
-	// StaticColumns returns the names of primary key columns whose values are
-	// hashed to find an object's home; none means the whole key. ok is false where
-	// the table's placement is not static.
+	// StaticColumns returns the primary key columns that are hashed to find an object's home partition. An empty
+	// list means the whole key. ok is false if the table's placement is not static.
 	StaticColumns(table Table) (columns []string, ok bool)
 }
 
@@ -44,12 +41,12 @@ type Table struct {
 	Columns []Column
 	// Key holds the names of the primary key's columns, in key order.
 	Key []string
-	// Schema is where it is, as that was called when the table was changed last; empty: a server
-	// of before schemas.
+	// Schema is the name that the table's schema had when the table was last altered. It is empty if the server
+	// predates schema support.
 	Schema string
-	// Group holds the names of the columns that tell the table's groups apart: rows with equal values in them
-	// live together. GroupName may be that of other tables, too, whose rows are in the same groups.
-	// Empty: each row has a place of its own.
+	// Group holds the names of the columns that identify a placement group: rows with equal values in these columns
+	// are stored in the same partition. Tables with the same GroupName share their placement groups. If Group is
+	// empty, each row is placed individually.
 	Group     []string
 	GroupName string
 }
@@ -57,10 +54,10 @@ type Table struct {
 // Column describes a column of a table to a policy.
 type Column struct {
 	Name string
-	Type string // as format_type writes it: "character varying(20)"
+	Type string // as printed by format_type, for example "character varying(20)"
 }
 
-// Column returns the index of a column, or -1.
+// Column returns the index of the named column, or -1 if the table has no such column.
 func (t *Table) Column(name string) int {
 	for i := range t.Columns {
 		if t.Columns[i].Name == name {
@@ -80,43 +77,44 @@ func (t *Table) InKey(name string) bool {
 	return false
 }
 
-// Batch is what one call of Place is about: objects of one table that a statement creates,
-// or a few statements at one moment, or that MOVE <table> TO POLICY asks about.
+// Batch is the input of one Place call. Its objects all belong to one table. They are created by one statement or
+// by a few concurrent statements, or are being re-evaluated by MOVE <table> TO POLICY.
 //
-// What it points to is shared with other batches: a policy may sort and cut its lists, and
-// changes no columns and no labels.
+// A batch shares data with other batches. A policy may reorder or truncate the batch's slices, but must not modify
+// the table's columns or the partitions' labels.
 type Batch struct {
 	Table *Table
-	// Objects are the objects; they are new unless they have a Current.
+	// Objects lists the objects to place. An object is new if its Current is 0.
 	Objects []Object
-	// DryRun says that nothing will be placed: EXPLAIN wants to know what would be.
-	// What it was told so far is counted in Partitions.
+	// DryRun is true if the call comes from EXPLAIN and nothing will be stored. The effect of the earlier
+	// placements of the dry run is already included in Partitions.
 	DryRun bool
-	// Partitions are all partitions, in ascending order of their ids. Never empty.
+	// Partitions lists all partitions in ascending order of ID. It is never empty.
 	Partitions []Partition
-	// Hint is the session's setting ssmr.hint, free text between an application
-	// and its policy.
+	// Hint is the value of the session setting ssmr.hint: free-form text that an application can pass to its
+	// policy.
 	Hint string
 }
 
-// Object is an object to place. Where the table has groups it stands for its group: the object is the first
-// row of a new one, or one that exists, of a group that lives in Current.
+// Object is a row to place. If the table uses placement groups, the row represents its whole group. It is then
+// either the first row of a new group, or an existing row of a group that is in partition Current.
 type Object struct {
-	// Values holds the value of each column of Batch.Table, in its order. A column that a
-	// Reader has not named is NULL.
+	// Values holds one value for each column of Batch.Table, in the same order. If the policy is a Reader, the
+	// columns that it did not name are NULL.
 	Values []Value
-	// Home is the partition that the static rule would give the object.
+	// Home is the partition that static (hash) placement would choose for the object.
 	Home uint32
-	// Current is the partition that the object lives in, which a policy answers
-	// with where the object is to stay; 0 where it is new.
+	// Current is the partition that holds the object, or 0 if the object is new. Return this partition to leave the
+	// object in place.
 	Current uint32
-	// Bytes is what the object takes, of a group the row that is shown; 0 where it is new.
+	// Bytes is the size of this row (not of its placement group), or 0 if the row is new.
 	Bytes int64
-	// Near is where other groups live, one for each that Neighbor has named; 0: there is no such group.
+	// Near holds the partition of each related placement group, in the order of Neighbor.Near. An element is 0 if
+	// that group does not exist.
 	Near []uint32
 }
 
-// Value is the value of a column: PostgreSQL's text of it, or NULL.
+// Value is a column value in PostgreSQL's text format, or NULL.
 type Value struct {
 	Text string
 	Null bool
@@ -125,38 +123,38 @@ type Value struct {
 // Partition describes a partition to a policy.
 type Partition struct {
 	ID uint32
-	// Objects and Bytes are what the partition last reported. They are some
-	// seconds old; both are 0 where it has not reported yet.
+	// Objects and Bytes are the size that the partition last reported, which may be several seconds old. Both are 0
+	// if the partition has not reported yet.
 	Objects int64
 	Bytes   int64
 	// CommandsPerSecond is the partition's recent load.
 	CommandsPerSecond float64
 	Labels            map[string]string
-	// Closed says that the partition accepts no new objects.
+	// Closed is true if the partition accepts no new objects.
 	Closed bool
-	// Leader is the node that leads the partition, as it was last reported; empty: unknown.
+	// Leader is the name of the node that was last reported as the partition's Raft leader, or empty if unknown.
 	Leader string
 }
 
-// Placement is the answer for one object.
+// Placement is the policy's decision for one object.
 type Placement struct {
 	Partition uint32
-	// Reason says in words why, for people who ask later.
+	// Reason is a human-readable explanation, which SHOW PLACEMENT HISTORY displays.
 	Reason string
 }
 
-// Options are the options of a table's placement, by their full names
-// ("list.map"), without the option that names the policy.
+// Options maps full option names, such as "list.map", to their values. A table's options do not include the option
+// that selects the policy.
 type Options map[string]string
 
-// OptionError says which option is wrong and what is allowed.
+// OptionError reports an invalid or missing option.
 type OptionError struct {
 	Option  string // the option's name
-	Value   string // what it was; empty where it is missing
-	Allowed string // what is allowed, in words
+	Value   string // the rejected value; empty if the option is missing
+	Allowed string // human-readable description of the allowed values
 }
 
-// Error names the option, its value and what is allowed.
+// Error returns a message with the option's name, its value and the allowed values.
 func (e *OptionError) Error() string {
 	if e.Value == "" {
 		return fmt.Sprintf("placement option %q is missing: %s", e.Option, e.Allowed)
@@ -164,5 +162,5 @@ func (e *OptionError) Error() string {
 	return fmt.Sprintf("placement option %q cannot be %q: %s", e.Option, e.Value, e.Allowed)
 }
 
-// SQLState is 22023, invalid_parameter_value.
+// SQLState returns 22023 (invalid_parameter_value).
 func (e *OptionError) SQLState() string { return "22023" }

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// Message is the question as it is sent, with the options of the table.
+// Message converts b and the table's options to a protobuf request.
 func (b *Balance) Message(options Options) *placementpb.RebalanceRequest {
 	m := &placementpb.RebalanceRequest{Table: b.Table.Message(), Options: options, Partitions: partitionsMessage(b.Partitions)}
 	for _, g := range b.Groups {
@@ -20,7 +20,7 @@ func (b *Balance) Message(options Options) *placementpb.RebalanceRequest {
 	return m
 }
 
-// balanceOf understands a question as it is sent.
+// balanceOf converts a protobuf request to a Balance.
 func balanceOf(r *placementpb.RebalanceRequest) *Balance {
 	table := TableOf(r.GetTable())
 	b := &Balance{Table: &table, Partitions: partitionsOf(r.GetPartitions()), Groups: make([]Group, len(r.GetGroups()))}
@@ -33,7 +33,8 @@ func balanceOf(r *placementpb.RebalanceRequest) *Balance {
 	return b
 }
 
-// MovesOf understands an answer. Each reason goes through clip.
+// MovesOf converts a protobuf response to moves. clip is applied to each reason, so that the caller can limit its
+// length.
 func MovesOf(r *placementpb.RebalanceResponse, clip func(string) string) []Move {
 	moves := make([]Move, len(r.GetMoves()))
 	for i, m := range r.GetMoves() {
@@ -42,7 +43,7 @@ func MovesOf(r *placementpb.RebalanceResponse, clip func(string) string) []Move 
 	return moves
 }
 
-// Rebalance says which groups are to live elsewhere.
+// Rebalance implements the Rebalance RPC. It returns Unimplemented unless the policy is a Rebalancer.
 func (s *server) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest) (*placementpb.RebalanceResponse, error) {
 	b := balanceOf(r)
 	policy, err := s.toAsk(r.Options, *b.Table)
@@ -51,7 +52,7 @@ func (s *server) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest)
 	}
 	rebalancer, ok := policy.(Rebalancer)
 	if !ok {
-		return nil, status.Error(codes.Unimplemented, "the policy does not rebalance groups")
+		return nil, status.Error(codes.Unimplemented, "policy does not implement Rebalance")
 	}
 	moves, err := rebalancer.Rebalance(ctx, b)
 	if err != nil {
@@ -60,7 +61,7 @@ func (s *server) Rebalance(ctx context.Context, r *placementpb.RebalanceRequest)
 	answer := &placementpb.RebalanceResponse{}
 	for _, m := range moves {
 		if m.Group < 0 || m.Group >= len(b.Groups) {
-			return nil, status.Errorf(codes.Internal, "it moves group %d of %d", m.Group, len(b.Groups))
+			return nil, status.Errorf(codes.Internal, "policy returned a move for group index %d, but the request has %d groups", m.Group, len(b.Groups))
 		}
 		answer.Moves = append(answer.Moves, &placementpb.GroupMove{Group: uint32(m.Group), Partition: m.Partition, Reason: m.Reason})
 	}

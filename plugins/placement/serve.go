@@ -20,33 +20,32 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
-// Handshake is what ssmr-server and a policy must agree on before they talk. It is
-// not a secret: it keeps people from starting a policy by hand.
+// Handshake is the go-plugin handshake that ssmr-server and a plugin must agree on. The cookie is not a secret; it
+// only stops people from running a plugin by hand.
 var Handshake = plugin.HandshakeConfig{
 	ProtocolVersion: 1, MagicCookieKey: "SSMR_PLACEMENT_POLICY", MagicCookieValue: "4f6d3b52-placement",
 }
 
-// ServiceName is the name of the only plugin that a policy serves.
+// ServiceName is the name under which a plugin registers its only go-plugin service.
 const ServiceName = "policy"
 
-// questionBytes bounds what a policy can be asked in one call: all rows of a statement.
+// maxRequestBytes limits the size of a request that a plugin accepts. It must be large enough for all rows of a
+// statement.
 const questionBytes = 128 << 20
 
-// WindowBytes is what either side sends before the other has read it. That it is given spares
-// each question a ping that measures the connection.
+// WindowBytes is the gRPC flow-control window of both sides. A fixed window stops gRPC from sending a
+// bandwidth-estimation ping with each request.
 const WindowBytes = 1 << 20
 
-// Serve serves a policy to ssmr-server; it is the whole main of a policy's program.
-// It returns when the server ends the program, and exits when the server has died.
+// Serve serves a policy to ssmr-server. It is the only call that a plugin's main function needs. It returns when
+// the server stops the plugin, and exits the process if the server dies.
 //
 //	func main() { placement.Serve(byRegion{}) }
 //
-// What the program writes to its standard error is logged by the server, line by line,
-// with the policy's name.
+// The server logs each line of the plugin's standard error, tagged with the policy's name.
 //
-// The program then uses one processor, and collects garbage rarely, unless GOMAXPROCS and
-// GOGC in its environment say otherwise. A policy whose answers take milliseconds may call
-// runtime.GOMAXPROCS in Initialize.
+// Serve limits the process to one CPU and makes garbage collection less frequent, unless the environment sets
+// GOMAXPROCS or GOGC. A policy whose calls take milliseconds may call runtime.GOMAXPROCS in Initialize.
 func Serve(policy Policy) {
 	if os.Getenv(Handshake.MagicCookieKey) == Handshake.MagicCookieValue {
 		go exitWith(os.Stdin)
@@ -61,13 +60,12 @@ func Serve(policy Policy) {
 	})
 }
 
-// garbagePercent is GOGC of a policy's program: a few megabytes more, and a fifth of the
-// collections.
+// pluginGCPercent is the default GOGC of a plugin. It costs a few megabytes and cuts the number of collections to a
+// fifth.
 const garbagePercent = 500
 
-// beSmall fits the runtime to a program that answers short questions, beside a server that
-// needs the processors. On one of them a question is answered without waking others for it,
-// which costs more than most answers.
+// tuneRuntime configures the Go runtime for short requests on a machine whose CPUs the server needs. With
+// GOMAXPROCS=1 a request is handled without waking other threads, which would cost more than most requests do.
 func beSmall() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
@@ -77,20 +75,21 @@ func beSmall() {
 	}
 }
 
-// exitWith ends the program when the server does, which holds the other end.
+// exitOnEOF exits the process when stdin reaches EOF. The server holds the other end of the pipe, so EOF means that
+// the server is gone.
 func exitWith(stdin io.Reader) {
 	_, _ = io.Copy(io.Discard, stdin)
 	os.Exit(0)
 }
 
-// Service makes a policy a plugin of go-plugin. Serve uses it; tests that serve a
-// policy in their own process may.
+// Service adapts a Policy to go-plugin's GRPCPlugin interface. Serve uses it, and tests can use it to serve a
+// policy in their own process.
 type Service struct {
 	plugin.NetRPCUnsupportedPlugin
 	Policy Policy
 }
 
-// GRPCServer registers the policy.
+// GRPCServer registers the policy with the gRPC server.
 func (s *Service) GRPCServer(_ *plugin.GRPCBroker, srv *grpc.Server) error {
 	placementpb.RegisterPolicyServer(srv, &server{policy: s.Policy, tables: make(map[string]Policy)})
 	return nil
@@ -101,20 +100,19 @@ func (s *Service) GRPCClient(_ context.Context, _ *plugin.GRPCBroker, conn *grpc
 	return placementpb.NewPolicyClient(conn), nil
 }
 
-// maxTables bounds the tables whose configured policies are kept; beyond it all are
-// configured anew.
+// maxTables limits the cache of per-table policies. The whole cache is cleared when it is full.
 const maxTables = 1024
 
-// server answers calls by a policy.
+// policyServer implements the gRPC Policy service by calling a Policy.
 type server struct {
 	placementpb.UnimplementedPolicyServer
 	policy Policy
 
 	mu     sync.Mutex        // guards tables
-	tables map[string]Policy // configured, by table and options
+	tables map[string]Policy // results of Configure, by tableKey
 }
 
-// Describe tells who the policy is.
+// Describe initializes the policy with its options and returns its name and version.
 func (s *server) Describe(_ context.Context, r *placementpb.DescribeRequest) (*placementpb.DescribeResponse, error) {
 	answer := &placementpb.DescribeResponse{Name: s.policy.Name(), Version: s.policy.Version()}
 	switch i, ok := s.policy.(Initializer); {
@@ -123,15 +121,15 @@ func (s *server) Describe(_ context.Context, r *placementpb.DescribeRequest) (*p
 			answer.Error = err.Error()
 		}
 	case len(r.Options) > 0:
-		answer.Error = "the policy takes no options of its own"
+		answer.Error = "policy does not accept any options"
 	}
-	if d, ok := s.policy.(Deterministic); ok { // which may depend on the options
+	if d, ok := s.policy.(Deterministic); ok { // after Initialize: it may depend on the options
 		answer.Deterministic = d.Deterministic()
 	}
 	return answer, nil
 }
 
-// Configure checks the options of a table.
+// Configure validates a table's options and reports which optional interfaces the policy implements for the table.
 func (s *server) Configure(_ context.Context, r *placementpb.ConfigureRequest) (*placementpb.ConfigureResponse, error) {
 	table := TableOf(r.Table)
 	policy, err := s.configured(r.Options, table)
@@ -161,7 +159,7 @@ func (s *server) Configure(_ context.Context, r *placementpb.ConfigureRequest) (
 	return answer, nil
 }
 
-// configured returns the policy for a table with these options.
+// configuredPolicy returns the policy for a table and its options, calling Configure on a cache miss.
 func (s *server) configured(options map[string]string, table Table) (Policy, error) {
 	c, ok := s.policy.(Configurer)
 	if !ok {
@@ -225,11 +223,12 @@ func (s *server) Place(ctx context.Context, r *placementpb.PlaceRequest) (*place
 	return answer(ctx, policy, batch, Policy.Place)
 }
 
-// PlaceMany answers one question after another.
+// PlaceMany handles a stream of Place requests, one at a time. A request that omits the table or the partitions
+// reuses those of the previous request.
 func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequest, placementpb.PlaceResponse]) error {
-	var policy Policy          // nil before the first table
-	var table Table            // of the question before
-	var partitions []Partition // likewise
+	var policy Policy          // nil until the first request
+	var table Table            // from the previous request
+	var partitions []Partition // from the previous request
 	for {
 		r, err := stream.Recv()
 		switch {
@@ -246,7 +245,7 @@ func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequ
 		if len(r.GetPartitions()) > 0 {
 			partitions = partitionsOf(r.GetPartitions())
 		}
-		now := table // each batch has its own, whatever the policy does with it
+		now := table // copy, because the policy may modify it
 		answer, err := answer(stream.Context(), policy, batchOf(&now, slices.Clone(partitions), r), Policy.Place)
 		if err != nil {
 			return err
@@ -257,7 +256,7 @@ func (s *server) PlaceMany(stream grpc.BidiStreamingServer[placementpb.PlaceRequ
 	}
 }
 
-// Replace says where changed objects are to live.
+// Replace chooses partitions for updated objects. It returns Unimplemented unless the policy is a Replacer.
 func (s *server) Replace(ctx context.Context, r *placementpb.PlaceRequest) (*placementpb.PlaceResponse, error) {
 	batch := BatchOf(r)
 	policy, err := s.toAsk(r.Options, *batch.Table)
@@ -267,13 +266,13 @@ func (s *server) Replace(ctx context.Context, r *placementpb.PlaceRequest) (*pla
 	return answer(ctx, policy, batch, func(p Policy, ctx context.Context, b *Batch) ([]Placement, error) {
 		replacer, ok := p.(Replacer)
 		if !ok {
-			return nil, status.Error(codes.Unimplemented, "the policy does not replace objects")
+			return nil, status.Error(codes.Unimplemented, "policy does not implement Replace")
 		}
 		return replacer.Replace(ctx, b)
 	})
 }
 
-// toAsk is configured for a question.
+// policyForRequest is like configuredPolicy, but returns errors as a gRPC status.
 func (s *server) toAsk(options map[string]string, table Table) (Policy, error) {
 	policy, err := s.configured(options, table)
 	if err != nil {
@@ -282,9 +281,9 @@ func (s *server) toAsk(options map[string]string, table Table) (Policy, error) {
 	return policy, nil
 }
 
-// answer asks the policy.
+// callPolicy runs ask (Place or Replace) on the batch and converts the result to a gRPC response.
 func answer(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, context.Context, *Batch) ([]Placement, error)) (*placementpb.PlaceResponse, error) {
-	if n, ok := policy.(Neighbor); ok { // the server may not have heard yet that it wants them
+	if n, ok := policy.(Neighbor); ok { // pad Near: the server may not know yet that the policy needs it
 		for i, wants := 0, len(n.Near(*batch.Table)); i < len(batch.Objects); i++ {
 			if o := &batch.Objects[i]; len(o.Near) < wants {
 				o.Near = append(o.Near, make([]uint32, wants-len(o.Near))...)
@@ -298,7 +297,7 @@ func answer(ctx context.Context, policy Policy, batch *Batch, ask func(Policy, c
 	return answerOf(placed), nil
 }
 
-// refusal is the error of a policy as it is sent.
+// toStatusError converts a policy's error to a gRPC status error, unless it already is one.
 func refusal(err error) error {
 	if _, told := status.FromError(err); told {
 		return err

@@ -18,43 +18,43 @@ import (
 	"github.com/ssmr/ssmr/plugins/builtin"
 )
 
-// Config says what is to be written.
+// Config describes the module to generate.
 type Config struct {
-	// Dir is the folder; it is made, or is empty. Required.
+	// Dir is the output directory. It must be empty or not exist yet. Required.
 	Dir string
-	// Name is the policy's name. Default: that of the folder, without "-policy".
+	// Name is the policy's name. Default: the directory's name without a "-policy" suffix.
 	Name string
 	// Module is the Go module's path. Default: example.com/<name>.
 	Module string
-	// Source is where the module gets the SDK from. Default: Detect.
+	// Source selects how the module obtains the SDK. Default: the result of Detect.
 	Source Source
 }
 
-// Result says what was written.
+// Result describes the generated module.
 type Result struct {
-	Name    string // of the policy
-	Program string // a name for the program
+	Name    string // the policy's name
+	Program string // suggested name for the executable
 	Module  string
 	Source  Source
-	Files   []string // in Dir; a folder ends with a slash
+	Files   []string // top-level entries of Dir; directories end with a slash
 }
 
 //go:embed template
 var templates embed.FS
 
-// templateFolder is the folder in templates. Its files carry a suffix, so that they are
-// no Go files, and no module, of this repository.
+// templateDir is the directory within templates. Its files end in templateSuffix so that the go command does not
+// treat them as source files or as a nested module.
 const (
 	templateFolder = "template"
 	templateSuffix = ".tmpl"
 )
 
-// policyName is what a policy can be called: SQL needs no quotes around it.
+// validPolicyName matches the allowed policy names, which need no quoting in SQL.
 var policyName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
-		return c, errors.New("the folder is missing")
+		return c, errors.New("output directory is required")
 	}
 	dir, err := filepath.Abs(c.Dir)
 	if err != nil {
@@ -67,21 +67,21 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	hint := ""
 	if !given {
-		hint = "; --name gives another"
+		hint = "; use --name to choose another"
 	}
 	if !policyName.MatchString(c.Name) {
-		return c, fmt.Errorf("the policy cannot be called %q: a name is lower-case letters, digits and _, up to 63%s", c.Name, hint)
+		return c, fmt.Errorf("invalid policy name %q: use up to 63 lower-case letters, digits and underscores, starting with a letter%s", c.Name, hint)
 	}
 	for _, p := range builtin.Policies() {
 		if p.Name() == c.Name {
-			return c, fmt.Errorf("the policy cannot be called %q: a built-in policy is%s", c.Name, hint)
+			return c, fmt.Errorf("policy name %q is taken by a built-in policy%s", c.Name, hint)
 		}
 	}
 	if c.Module == "" {
 		c.Module = "example.com/" + strings.ReplaceAll(c.Name, "_", "-") + "-policy"
 	}
 	if strings.ContainsAny(c.Module, " \t\n\"'`\\") {
-		return c, fmt.Errorf("%q is not the path of a module", c.Module)
+		return c, fmt.Errorf("%q is not a valid module path", c.Module)
 	}
 	if c.Source == (Source{}) {
 		c.Source = Detect()
@@ -89,8 +89,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// Write writes a policy into an empty folder, and has go complete its go.mod. Where that
-// fails, which the error says, the files stay.
+// Write generates the module and runs the go command to complete its go.mod. If only that last step fails, Write
+// returns an error but leaves the files in place.
 func Write(ctx context.Context, cfg Config) (*Result, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -106,7 +106,7 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sums := ofCheckout("go.sum"); sums != nil { // go need not fetch them then
+	if sums := ofCheckout("go.sum"); sums != nil { // saves go from fetching the checksums
 		files["go.sum"] = sums
 	}
 	if cfg.Source.Folder() == "./"+copyFolder {
@@ -134,7 +134,7 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	return result, complete(ctx, cfg.Dir)
 }
 
-// empty refuses a folder that holds something.
+// checkEmptyDir returns an error if dir exists and is not empty.
 func empty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -143,12 +143,12 @@ func empty(dir string) error {
 	case err != nil:
 		return err
 	case len(entries) > 0:
-		return fmt.Errorf("the folder %s is not empty", dir)
+		return fmt.Errorf("directory %s is not empty", dir)
 	}
 	return nil
 }
 
-// render makes the files, by their names.
+// render executes the templates and returns the contents by file name.
 func render(r *Result) (map[string][]byte, error) {
 	entries, err := templates.ReadDir(templateFolder)
 	if err != nil {
@@ -170,7 +170,7 @@ func render(r *Result) (map[string][]byte, error) {
 	return files, nil
 }
 
-// complete has go write into go.mod what the module needs indirectly.
+// completeGoMod runs the go command to add the module's indirect dependencies to go.mod.
 func complete(ctx context.Context, dir string) error {
 	cmd := exec.CommandContext(ctx, "go", "list", "-mod=mod", "-deps", "-test", "./...")
 	cmd.Dir = dir
@@ -179,7 +179,7 @@ func complete(ctx context.Context, dir string) error {
 	var complaint strings.Builder
 	cmd.Stderr = &complaint
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("the files are written, but go cannot complete go.mod (run \"go mod tidy\" in %s): %w\n%s", dir, err, complaint.String())
+		return fmt.Errorf("files were written, but could not complete go.mod (run \"go mod tidy\" in %s): %w\n%s", dir, err, complaint.String())
 	}
 	return nil
 }

@@ -87,12 +87,12 @@ func TestRefused(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{Config{}, "folder is missing"},
+		{Config{}, "directory is required"},
 		{Config{Dir: full, Name: "shop"}, "is not empty"},
 		{Config{Dir: filepath.Join(t.TempDir(), "1shop")}, `"1shop"`},
 		{Config{Dir: t.TempDir(), Name: "no-minus"}, `"no-minus"`},
 		{Config{Dir: t.TempDir(), Name: "hash"}, "built-in"},
-		{Config{Dir: t.TempDir(), Name: "shop", Module: "two words"}, "path of a module"},
+		{Config{Dir: t.TempDir(), Name: "shop", Module: "two words"}, "valid module path"},
 	} {
 		if _, err := Write(context.Background(), c.cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: error %v, want one with %q", c.cfg, err, c.want)

@@ -18,18 +18,18 @@ import (
 // module is the path of the module that holds the SDK.
 const module = "github.com/ssmr/ssmr"
 
-// Source is where a new module gets the SDK from: a folder, or a version to be fetched. Where there is neither, the
-// module has a copy, so that it can be built anywhere.
+// Source selects how a generated module obtains the SDK: from a local checkout of ssmr, or by downloading a
+// released version. If neither is set, the module gets its own copy of the SDK, so that it builds anywhere.
 type Source struct {
-	Checkout string // absolute path
-	Version  string // "v0.1.0"
-	Go       string // the least version of Go, "1.26.8"
+	Checkout string // absolute path of an ssmr checkout
+	Version  string // released version, for example "v0.1.0"
+	Go       string // minimum Go version, for example "1.26.8"
 }
 
-// copyFolder is where a module has its copy of the SDK.
+// sdkCopyDir is the subdirectory of a generated module that holds its copy of the SDK.
 const copyFolder = "ssmr"
 
-// Folder is where the module of ssmr is; empty: it is fetched.
+// Folder returns the directory for the replace directive in go.mod, or "" if the SDK is downloaded.
 func (s Source) Folder() string {
 	switch {
 	case s.Checkout != "":
@@ -40,7 +40,8 @@ func (s Source) Folder() string {
 	return "./" + copyFolder
 }
 
-// Detect returns the version of the running program, if that can be fetched, or else a copy.
+// Detect returns the default Source. It selects the running binary's version if that is a release, and a copy of
+// the SDK otherwise.
 func Detect() Source {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -53,13 +54,13 @@ func Detect() Source {
 	return s
 }
 
-// published is a version that can be fetched; what is built in a checkout is none.
+// releaseVersion matches versions that can be downloaded. The pseudo-version of a development build does not match.
 var published = regexp.MustCompile(`^v\d+\.\d+\.\d+$`)
 
-// goLine is the line of a go.mod that tells the least version of Go.
+// goLine matches the go directive of a go.mod file.
 var goLine = regexp.MustCompile(`(?m)^go (\S+)$`)
 
-// Checkout uses a folder that holds the source of ssmr.
+// Checkout returns a Source that uses the ssmr checkout in dir.
 func Checkout(dir string) (Source, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -72,26 +73,26 @@ func Checkout(dir string) (Source, error) {
 	first, _, _ := strings.Cut(string(text), "\n")
 	version := goLine.FindSubmatch(text)
 	if strings.TrimSpace(first) != "module "+module || version == nil {
-		return Source{}, fmt.Errorf("%s is not a checkout of ssmr: its go.mod is of another module", dir)
+		return Source{}, fmt.Errorf("%s is not a checkout of ssmr: its go.mod declares a different module", dir)
 	}
 	return Source{Checkout: dir, Go: string(version[1])}, nil
 }
 
-// needs are the modules that the SDK needs, directly or not.
+// sdkDependencies lists the modules that the SDK depends on, directly or indirectly.
 var needs = []string{
 	"github.com/fatih/color", "github.com/golang/protobuf", "github.com/hashicorp/go-hclog", "github.com/hashicorp/go-plugin",
 	"github.com/hashicorp/yamux", "github.com/mattn/go-colorable", "github.com/mattn/go-isatty", "github.com/oklog/run",
 	"golang.org/x/net", "golang.org/x/sys", "golang.org/x/text", "google.golang.org/genproto/googleapis/rpc", "google.golang.org/grpc", "google.golang.org/protobuf",
 }
 
-// copySDK returns the files of a module that has the SDK alone, with the versions of other modules that the running
-// program has.
+// copySDK returns the files of a module that contains only the SDK. Its dependencies are pinned to the versions
+// that the running binary was built with.
 func copySDK(goVersion string) (map[string][]byte, error) {
 	known := versions()
 	text := fmt.Appendf(nil, "module %s\n\ngo %s\n\nrequire (\n", module, goVersion)
 	for _, path := range needs {
 		if known[path] == "" {
-			return nil, errors.New("this program does not know what it was built of: give a checkout of ssmr with --ssmr")
+			return nil, errors.New("this binary has no dependency information: specify a checkout of ssmr with --ssmr")
 		}
 		text = fmt.Appendf(text, "\t%s %s\n", path, known[path])
 	}
@@ -107,7 +108,8 @@ func copySDK(goVersion string) (map[string][]byte, error) {
 	return files, err
 }
 
-// versions are those of the modules that the running program was built of. A test does not know them, but where it was built.
+// dependencyVersions returns the module versions that the running binary was built with. Test binaries lack this
+// information, so for them it reads the checkout's go.mod.
 func versions() map[string]string {
 	out := make(map[string]string)
 	if info, ok := debug.ReadBuildInfo(); ok && len(info.Deps) > 0 {
@@ -122,10 +124,11 @@ func versions() map[string]string {
 	return out
 }
 
-// requirement is a line of a go.mod.
+// requirement matches a line in the require block of a go.mod file.
 var requirement = regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`)
 
-// ofCheckout reads a file of the checkout that the running program was built in, where that is there still.
+// readCheckoutFile reads a file from the checkout that the running binary was built in. It returns nil if the
+// checkout or the file no longer exists.
 func ofCheckout(name string) []byte {
 	_, file, _, ok := runtime.Caller(0)
 	if !ok || !filepath.IsAbs(file) {

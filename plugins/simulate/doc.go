@@ -1,39 +1,40 @@
-// Package simulate replays a recorded workload (internal/trace) under placement policies,
-// and compares what becomes of it: what `ssmr-server plugin simulate` prints.
+// Package simulate implements `ssmr-server plugin simulate`. It replays a recorded workload (see internal/trace)
+// under two placement policies and compares the results.
 //
 //	report, err := simulate.Run(ctx, simulate.Config{
-//		Traces:    []string{"orders.trace"},
-//		Candidate: simulate.Choice{Policy: "./shop-policy", TableOptions: map[string]string{"shop.column": "tenant"}},
+//	    Traces:    []string{"orders.trace"},
+//	    Candidate: simulate.PolicyChoice{Policy: "./shop-policy", TableOptions: map[string]string{"shop.column": "tenant"}},
 //	})
 //	report.Print(os.Stdout)
 //
-// # What is counted
+// # The model
 //
-// A command is a statement outside of transactions, or a whole transaction. It touches the
-// partitions that its objects live in, those that it creates included. A range of a table
-// touches all partitions, whatever lives there, as in the database: but where the table's
-// policy is static (hash, column) and the range fixes the columns that homes follow from,
-// it touches their home alone, and where it fixes the columns of a group, the partition of that. A command that touches one partition is one log entry.
+// A command is an autocommit statement or a whole transaction. It touches the partitions that hold its objects,
+// including the objects that it creates. A command that touches only one partition costs a single log entry.
 //
-// Each contender begins with empty partitions. An object is placed when it is created;
-// one that was there before the trace begins is placed when it is first touched, with the
-// columns of its key for values and NULL for all others, in a call that is not counted.
-// One that exists stays where it is, also where an INSERT meets it (ON CONFLICT). What a
-// DELETE of a range deletes stays counted. Objects that are created by one command are one
-// call for each table, up to 4096 of them. Replace is asked after an update that set one of its columns to a
-// value that the trace knows, and what it answers is done at once; the tables' budgets for
-// moves bound nothing here.
+// As in the database, a range scan touches all partitions, with two exceptions. If the table's policy is static
+// (hash or column) and the range fixes all hashed columns, the scan touches only their home partition. If the range
+// fixes the key of a placement group, the scan touches only that group's partition.
 //
-// An answer counts as a fall-back where it does not come within the deadline, or names a
-// partition that does not exist, is closed, or lacks a label that the table requires: the
-// object goes to its home, as under hash. Capacities of partitions are not looked at.
+// Each policy starts with empty partitions, and an object is placed when it is created. The objects that one
+// command creates take one call per table and per 4096 objects. An object that predates the trace is placed when it
+// is first touched, in a call that is not counted; only its key columns have values, and the others are NULL. An
+// INSERT ... ON CONFLICT does not move an existing object. Objects removed by a range DELETE are still counted.
 //
-// Tables have the groups that they had when the trace was recorded, or those that the options placement.group and
-// placement.group_name of the candidate give them. A group is placed once, by the first object that is created in it.
-// Rebalance is asked as often as a database asks, and moves at once.
+// Replace is called after an update sets one of its columns to a value that the trace recorded. The resulting moves
+// happen immediately and ignore the tables' move budgets.
 //
-// Loads that a policy is told are those of the moment; a database tells it some that are
-// seconds old. Homes follow from a hash of the key's texts: shares are those of the
-// database, but a single object may have another home there. Hints of sessions are not
-// in a trace.
+// A placement counts as a fallback if the call misses its deadline, or if the chosen partition does not exist, is
+// closed or lacks a label that the table requires. The object then goes to its home partition, as under the hash
+// policy. Partition capacities are ignored.
+//
+// Tables keep the placement groups that they had in the trace, unless the candidate's options placement.group and
+// placement.group_name override them. A placement group is placed once, when its first object is created. Rebalance
+// is called as often as in a real database, and its moves happen immediately.
+//
+// # Differences from a real database
+//
+// Policies see current partition statistics, whereas a database reports values that are several seconds old. Home
+// partitions come from a hash of the key's text form, so the distribution matches the database but an individual
+// object's home may differ. Session hints are not recorded in traces.
 package simulate

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// group takes the options out that put a table's rows into groups: those of CREATE TABLE.
+// applyGroupOptions removes the placement group options of CREATE TABLE from options and applies them to t.
 func group(t *placement.Table, options placement.Options) error {
 	list, grouped := options[catalog.GroupOption]
 	name, named := options[catalog.GroupNameOption]
@@ -26,18 +26,19 @@ func group(t *placement.Table, options placement.Options) error {
 		t.Group = append(t.Group, strings.TrimSpace(column))
 	}
 	if n := len(t.Group); n > len(t.Key) || !slices.Equal(t.Group, t.Key[:n]) || named && name == "" {
-		return &placement.OptionError{Option: catalog.GroupOption, Value: list, Allowed: "the first columns of the primary key, in its order"}
+		return &placement.OptionError{Option: catalog.GroupOption, Value: list, Allowed: "a prefix of the primary key's columns"}
 	}
 	return nil
 }
 
 const (
-	// rebalanceEvery is how often a database asks policies to rebalance groups, and busyGroups how many it tells of.
+	// rebalanceInterval is how often a real database calls Rebalance, and maxRebalanceGroups is the most placement
+	// groups that it passes in one call.
 	rebalanceEvery = 6 * time.Second
 	busyGroups     = 512
 )
 
-// rebalance asks policies, when it is time, where the busiest groups are to live.
+// rebalance lets the policies move their busiest placement groups, if rebalanceInterval has passed in trace time.
 func (w *world) rebalance(ctx context.Context, now time.Time) error {
 	if w.balanced.IsZero() {
 		w.balanced = now
@@ -46,7 +47,7 @@ func (w *world) rebalance(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	w.balanced = now
-	groups := make(map[string][]*place) // by the groups' name
+	groups := make(map[string][]*place) // by schema and group name
 	for _, at := range w.places {
 		if at.table != nil && at.table.configured.rebalance != nil {
 			name := at.table.Schema + "\x00" + at.table.GroupName
@@ -68,7 +69,7 @@ func (w *world) rebalance(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// balance asks the policy about groups of one name, and does at once what it says.
+// rebalanceGroups calls Rebalance for placement groups that share a group name, and applies the moves immediately.
 func (w *world) balance(ctx context.Context, busy []*place) error {
 	t := busy[0].table
 	b := &placement.Balance{Table: &t.Table, Partitions: slices.Clone(w.partitions)}

@@ -8,14 +8,14 @@ import (
 	"github.com/ssmr/ssmr/internal/trace"
 )
 
-// merged reads several traces as one, in the order of time.
+// traceMerger reads several trace files as one, in timestamp order.
 type merged struct{ inputs []*input }
 
-// input is a trace and its next line.
+// traceInput is an open trace file with one line of lookahead.
 type input struct {
 	file *os.File
 	in   *trace.Reader
-	next *trace.Line // nil: at the end
+	next *trace.Line // nil at the end of the file
 }
 
 func openTraces(names []string) (*merged, error) {
@@ -42,8 +42,8 @@ func (i *input) advance() error {
 	return err
 }
 
-// line returns the next line; nil at the end. Lines that are no commands come before the
-// commands that follow them.
+// nextLine returns the next line, or nil when all files are exhausted. Metadata lines are returned as soon as they
+// are reached, so they precede the commands that depend on them.
 func (m *merged) line() (*trace.Line, error) {
 	var first *input
 	for _, i := range m.inputs {

@@ -14,52 +14,53 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Choice says which policy is to place tables, and how.
+// PolicyChoice selects a placement policy and its options.
 type Choice struct {
-	// Policy is the name of a built-in policy, or the path of a program.
+	// Policy is the name of a built-in policy or the path of a plugin executable.
 	Policy string
-	// Options are the policy's own, TableOptions those of the tables; a table that was
-	// recorded with a policy of that name has the recorded ones beside.
+	// Options are the policy-wide options, and TableOptions apply to each table. If a table was recorded with a
+	// policy of the same name, TableOptions are merged over its recorded options.
 	Options, TableOptions map[string]string
 	PlainText             bool // see host.Spec
 }
 
-// policy is a policy that can be asked.
+// simulatedPolicy is the common interface of built-in policies and plugins.
 type policy interface {
 	name() string
 	version() string
-	// configure has the policy accept a table.
+	// configure validates a table's options and returns the policy for that table.
 	configure(ctx context.Context, options placement.Options, t placement.Table) (configured, error)
-	// program reports whether calls leave the process.
+	// isPlugin reports whether the policy runs in a separate process.
 	program() bool
 	close()
 }
 
-// configured is a policy as it is for one table.
+// tablePolicy is a policy that has been configured for one table.
 type configured struct {
-	// static says that homes follow from columns of the key (all, where there are none),
-	// and place is not called.
+	// static is true if objects are placed by hashing the key columns listed in columns (the whole key if it is
+	// empty). place is then never called.
 	static  bool
 	columns []string
 	place   func(context.Context, *placement.Batch) ([]placement.Placement, error)
-	// replace is asked after an update of replaceColumns; nil: never.
+	// replace is called after an update of any of replaceColumns. It is nil if the policy does not relocate
+	// objects.
 	replace        func(context.Context, *placement.Batch) ([]placement.Placement, error)
 	replaceColumns []string
-	// rebalance is asked now and then where busy groups are to live; nil: never.
+	// rebalance is called periodically to move busy placement groups. It is nil if the policy does not rebalance.
 	rebalance func(context.Context, *placement.Balance) ([]placement.Move, error)
-	groups    placement.Table // whose Group and GroupName are those of the table
+	groups    placement.Table // supplies the table's effective Group and GroupName
 }
 
-// open makes a policy ready.
+// openPolicy returns the chosen built-in policy or starts the chosen plugin.
 func open(ctx context.Context, cfg *Config, c Choice) (policy, error) {
 	if p := builtIn(c.Policy); p != nil {
 		if len(c.Options) > 0 {
-			return nil, fmt.Errorf("policy %s is built in, and has no options of its own", c.Policy)
+			return nil, fmt.Errorf("built-in policy %s does not accept policy-wide options", c.Policy)
 		}
 		return p, nil
 	}
 	if _, err := os.Stat(c.Policy); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%q is neither a program nor a built-in policy (%s)", c.Policy, strings.Join(builtInNames(), ", "))
+		return nil, fmt.Errorf("%q is neither a plugin executable nor a built-in policy (%s)", c.Policy, strings.Join(builtInNames(), ", "))
 	}
 	path, err := filepath.Abs(c.Policy)
 	if err != nil {
@@ -83,7 +84,7 @@ func open(ctx context.Context, cfg *Config, c Choice) (policy, error) {
 	return p, nil
 }
 
-// builtIn returns a built-in policy that has no past; nil where there is none of the name.
+// newBuiltinPolicy returns a fresh instance of the named built-in policy, or nil if there is none.
 func builtIn(name string) policy {
 	for _, p := range builtin.Policies() {
 		if p.Name() == name {
@@ -102,7 +103,7 @@ func builtInNames() []string {
 	return names
 }
 
-// inProcess is a built-in policy.
+// builtinPolicy adapts a built-in policy to simulatedPolicy.
 type inProcess struct{ policy placement.Policy }
 
 func (p inProcess) name() string    { return p.policy.Name() }
@@ -125,7 +126,7 @@ func (p inProcess) configure(_ context.Context, options placement.Options, t pla
 	return out, nil
 }
 
-// program is a policy that is a program of its own.
+// pluginPolicy adapts a plugin to simulatedPolicy.
 type program struct {
 	host    *host.Host
 	plugin  *host.Plugin

@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// command replays a command: its objects are placed, the partitions that it touches
-// counted, and then those objects moved that Replace wants elsewhere.
+// replayCommand simulates one command. It places the command's objects, counts the partitions that the command
+// touches, and then applies any relocations, deletions and rebalancing.
 func (w *world) command(ctx context.Context, l *trace.Line) error {
 	if err := w.place(ctx, l); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (w *world) command(ctx context.Context, l *trace.Line) error {
 	return w.rebalance(ctx, l.At)
 }
 
-// drop forgets an object, and its place where that was the last one there.
+// drop removes an object, and also its placement unit if that is now empty.
 func (w *world) drop(name string) {
 	o := w.objects[name]
 	if o == nil {
@@ -71,8 +71,8 @@ func (w *world) drop(name string) {
 	}
 }
 
-// single returns the key of the one object that is touched; a range that fixes the whole
-// key is one.
+// singleObjectKey returns the key of the accessed object if the access covers exactly one object. That includes a
+// range that fixes the whole key.
 func single(t *table, touch *trace.Touched) ([]string, bool) {
 	if touch.Key != nil {
 		return touch.Key, true
@@ -80,8 +80,8 @@ func single(t *table, touch *trace.Touched) ([]string, bool) {
 	return touch.Range, len(touch.Range) == len(t.Key)
 }
 
-// together returns the key of the objects that are touched, or its beginning, where they have one place: a
-// single one, or objects of one group.
+// placementUnitKey returns the key or key prefix of an access, and reports whether the access stays within one
+// placement unit: a single object or one placement group.
 func together(t *table, touch *trace.Touched) ([]string, bool) {
 	if key, ok := single(t, touch); ok {
 		return key, true
@@ -89,20 +89,21 @@ func together(t *table, touch *trace.Touched) ([]string, bool) {
 	return touch.Range, len(t.Group) > 0 && len(touch.Range) >= len(t.Group)
 }
 
-// fixed reports whether all objects of a range have one static home.
+// hasSingleHome reports whether static placement puts all objects of the accessed range in the same partition.
 func (w *world) fixed(t *table, touch *trace.Touched) bool {
 	return t.static && len(t.columns) > 0 && slices.Max(t.hashed) < len(touch.Range)
 }
 
-// question are places of one table that are asked about in one call, each with the object that stands for it.
+// placementRequest collects the placement units of one table that are sent to the policy together. Each unit is
+// represented by one object.
 type question struct {
 	table   *table
 	keys    [][]string
-	names   []string // of the places
+	names   []string // names of the placement units
 	objects []placement.Object
 }
 
-// questions gathers places by their table, in order.
+// placementRequests holds one request per table, in order of first use.
 type questions []*question
 
 func (q *questions) of(t *table) *question {
@@ -119,7 +120,8 @@ func (q *question) add(key []string, name string, o placement.Object) {
 	q.keys, q.names, q.objects = append(q.keys, key), append(q.names, name), append(q.objects, o)
 }
 
-// place places the objects that a command creates, and those that it meets first.
+// place assigns partitions to the objects that a command creates, and to pre-existing objects that it is the first
+// to touch.
 func (w *world) place(ctx context.Context, l *trace.Line) error {
 	var created, met questions
 	creates, asked := make(map[string]bool), make(map[string]bool)
@@ -127,10 +129,10 @@ func (w *world) place(ctx context.Context, l *trace.Line) error {
 		t := &l.Touches[i]
 		table := w.tables[t.Table]
 		if table == nil {
-			return fmt.Errorf("the trace does not describe table %d, which a command touches", t.Table)
+			return fmt.Errorf("trace refers to table %d but does not describe it", t.Table)
 		}
 		if key, ok := single(table, t); ok && len(key) != len(table.Key) {
-			return fmt.Errorf("table %s: a key has %d columns and not %d", table.Name, len(key), len(table.Key))
+			return fmt.Errorf("table %s: key has %d columns, expected %d", table.Name, len(key), len(table.Key))
 		}
 		if t.Kind == trace.Create {
 			creates[placeName(table, t.Key)] = true
@@ -145,7 +147,7 @@ func (w *world) place(ctx context.Context, l *trace.Line) error {
 		}
 		name := placeName(table, key)
 		switch {
-		case asked[name] || w.places[name] != nil: // what exists stays where it is, also where an INSERT meets it (ON CONFLICT)
+		case asked[name] || w.places[name] != nil: // already placed; INSERT ... ON CONFLICT does not move it
 		case t.Kind == trace.Create:
 			asked[name] = true
 			created.of(table).add(key, name, placement.Object{Values: valuesOf(table, key, t.Values)})
@@ -168,7 +170,7 @@ func (w *world) place(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// placeObjects has the objects live at their places that a command creates, or meets first.
+// addObjects adds the objects that a command creates, or is the first to touch, to their placement units.
 func (w *world) placeObjects(l *trace.Line) {
 	for _, creating := range []bool{true, false} {
 		for i := range l.Touches {
@@ -195,7 +197,8 @@ func (w *world) placeObjects(l *trace.Line) {
 	}
 }
 
-// answer asks about places of one table, and notes what it is told.
+// placeUnits chooses a partition for each placement unit of q and records it. It uses the fallback if the policy
+// fails or chooses a partition that is not allowed.
 func (w *world) answer(ctx context.Context, q *question, created bool) error {
 	for i := range q.objects {
 		q.objects[i].Home = w.home(q.table, q.keys[i])
@@ -220,7 +223,7 @@ func (w *world) answer(ctx context.Context, q *question, created bool) error {
 				w.out.FallBacks++
 			}
 			if failure == nil {
-				w.failed(fmt.Sprintf("it chose partition %d for an object of %s, which cannot get it", answers[i].Partition, q.table.Name))
+				w.failed(fmt.Sprintf("policy chose partition %d, which cannot accept objects of table %s", answers[i].Partition, q.table.Name))
 			}
 		}
 		at := &place{name: q.names[i], partition: to}
@@ -232,10 +235,11 @@ func (w *world) answer(ctx context.Context, q *question, created bool) error {
 	return nil
 }
 
-// callObjects is how many objects a database asks about in one call.
+// maxObjectsPerCall is the most objects that a real database sends in one call.
 const callObjects = 4096
 
-// ask calls a policy; counted says that a database would have called it, too.
+// callPolicy calls f (Place or Replace) in batches of at most maxObjectsPerCall. counted is true if a real database
+// would also make these calls, so that they belong in the statistics.
 func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batch) ([]placement.Placement, error), g *question, counted bool) ([]placement.Placement, error) {
 	batch := &placement.Batch{Table: &g.table.Table, Partitions: slices.Clone(w.partitions)}
 	for i := range batch.Partitions {
@@ -248,7 +252,7 @@ func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batc
 		answers, err := f(ctx, batch)
 		took := time.Since(began)
 		if err == nil && len(answers) != len(batch.Objects) {
-			err = fmt.Errorf("it gave %d placements for %d objects", len(answers), len(batch.Objects))
+			err = fmt.Errorf("policy returned %d placements for %d objects", len(answers), len(batch.Objects))
 		}
 		if counted && g.table.policy.program() {
 			w.out.Calls++
@@ -267,14 +271,14 @@ func (w *world) ask(ctx context.Context, f func(context.Context, *placement.Batc
 	return all, nil
 }
 
-// failed keeps the first failure, for people.
+// recordFailure keeps the first failure message for the report.
 func (w *world) failed(what string) {
 	if w.out.Failure == "" {
 		w.out.Failure = what
 	}
 }
 
-// update asks Replace about objects whose columns have changed.
+// relocateUpdated calls Replace for objects whose watched columns the command updated, and applies the moves.
 func (w *world) update(ctx context.Context, l *trace.Line) error {
 	var changed questions
 	for i := range l.Touches {
@@ -318,7 +322,7 @@ func (w *world) update(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// valuesOf are the values of an object as far as they are known: those of its key at least.
+// valuesOf returns the known column values of an object, which include at least its key. Unknown values are NULL.
 func valuesOf(t *table, key []string, recorded []*string) []placement.Value {
 	values := make([]placement.Value, len(t.Columns))
 	for i := range values {

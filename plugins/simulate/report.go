@@ -11,68 +11,67 @@ import (
 	"time"
 )
 
-// Report is what became of a workload under two choices of policies.
+// Report compares the results of one workload under two policies.
 type Report struct {
 	Traces   []string      `json:"traces"`
-	Tables   []string      `json:"tables"` // that the candidate places
+	Tables   []string      `json:"tables"` // the tables that the candidate places
 	Commands int64         `json:"commands"`
-	Duration time.Duration `json:"-"`                // from the first to the last
-	Dropped  int64         `json:"commands_dropped"` // that were not recorded
-	LeftOut  int64         `json:"touches_left_out"` // of commands that were recorded
-	// Outcomes are those of the candidate, and of what it is compared with.
+	Duration time.Duration `json:"-"`                // from the first command to the last
+	Dropped  int64         `json:"commands_dropped"` // commands that the recorder dropped
+	LeftOut  int64         `json:"touches_left_out"` // accesses cut from oversized commands
+	// Outcomes holds the results for the candidate and for the baseline, in that order.
 	Outcomes [2]Outcome `json:"outcomes"`
-	// Elsewhere counts objects that live in different partitions at the end: what MOVE
-	// ... TO POLICY would move.
+	// PlacedDifferently counts the objects that end up in different partitions under the two policies. These are
+	// the objects that MOVE ... TO POLICY would move.
 	Elsewhere int64    `json:"objects_elsewhere"`
 	Notes     []string `json:"notes,omitempty"`
 }
 
-// Outcome is what became of the workload under one choice.
+// Outcome holds the results of the workload under one policy.
 type Outcome struct {
-	Policy string `json:"policy"` // names and versions
-	// Single counts commands that touched one partition, Share is their share; Touched is
-	// the mean of the partitions that a command touched.
+	Policy string `json:"policy"` // names and versions of the policies used
+	// SinglePartitionCommands counts the commands that touched only one partition, and SinglePartitionShare is
+	// their fraction of all commands. MeanPartitions is the mean number of partitions per command.
 	Single  int64   `json:"commands_one_partition"`
 	Share   float64 `json:"share_one_partition"`
 	Touched float64 `json:"partitions_of_a_command"`
-	// Busiest is what the partition with the most commands has to do, by the mean.
+	// Busiest is the command count of the busiest partition divided by the mean over all partitions.
 	Busiest float64 `json:"busiest_partition"`
-	Created int64   `json:"objects_created"` // in the trace
-	Met     int64   `json:"objects_before"`  // objects that were there before it
-	// FallBacks counts objects that were created and that the policy did not place, or
-	// not where they may live.
+	Created int64   `json:"objects_created"` // objects created during the trace
+	Met     int64   `json:"objects_before"`  // objects that predate the trace
+	// FallBacks counts the new objects for which the policy failed or chose a partition that is not allowed.
 	FallBacks int64 `json:"fall_backs"`
-	// Replaced counts objects that Replace was asked about, Moves those that it moved.
+	// RelocationChecks counts the objects passed to Replace, and Moves counts those that it moved.
 	Replaced int64 `json:"replace_asked"`
 	Moves    int64 `json:"replace_moved"`
-	// Rebalanced counts groups that Rebalance moved.
+	// Rebalanced counts the placement groups that Rebalance moved.
 	Rebalanced int64 `json:"rebalance_moved"`
-	// Calls are those of programs, by Place and Replace.
+	// Calls counts the Place and Replace calls to plugins.
 	Calls       int64   `json:"calls"`
 	FailedCalls int64   `json:"calls_failed"`
 	Mean        Latency `json:"mean_latency"`
 	Slowest     Latency `json:"max_latency"`
-	Failure     string  `json:"failure,omitempty"` // the first
+	Failure     string  `json:"failure,omitempty"` // the first failure message
 	Partitions  []Load  `json:"partitions"`
 }
 
-// Load is what one partition has to do.
+// PartitionLoad is the traffic and final size of one partition.
 type Load struct {
 	ID       uint32 `json:"partition"`
 	Commands int64  `json:"commands"`
-	Objects  int64  `json:"objects"` // at the end
-	Bytes    int64  `json:"bytes"`   // about
+	Objects  int64  `json:"objects"` // at the end of the trace
+	Bytes    int64  `json:"bytes"`   // approximate
 }
 
-// Latency is a time, in milliseconds as JSON.
+// Latency is a duration that is encoded in JSON as milliseconds.
 type Latency time.Duration
 
-// MarshalJSON writes milliseconds.
+// MarshalJSON encodes the latency as a number of milliseconds.
 func (l Latency) MarshalJSON() ([]byte, error) {
 	return json.Marshal(float64(l) / float64(time.Millisecond))
 }
 
-// WriteJSON writes the report for programs.
+// WriteJSON writes the report as JSON.
 func (r *Report) WriteJSON(w io.Writer) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
@@ -89,23 +88,23 @@ func ratio(a, b int64) float64 {
 	return float64(a) / float64(b)
 }
 
-// note adds a text once.
+// appendUnique appends text to the list unless it is already there.
 func (r *Report) note(list *[]string, text string) {
 	if !slices.Contains(*list, text) {
 		*list = append(*list, text)
 	}
 }
 
-// labelWidth is how wide the first column of the report is, in characters.
+// labelWidth is the width of the report's first column, in characters.
 const labelWidth = 38
 
-// Print writes the report for people.
+// Print writes the report in human-readable form.
 func (r *Report) Print(w io.Writer) {
 	a, b := &r.Outcomes[0], &r.Outcomes[1]
 	fmt.Fprintf(w, "%s in %s, %d partitions; %s: %s\n", plural(r.Commands, "command"), r.Duration.Round(time.Millisecond), len(a.Partitions),
 		plural(int64(len(r.Tables)), "table"), strings.Join(r.Tables, ", "))
 	if r.Dropped+r.LeftOut > 0 {
-		fmt.Fprintf(w, "not in the trace: %d commands, and %d touches of others\n", r.Dropped, r.LeftOut)
+		fmt.Fprintf(w, "missing from the trace: %d dropped commands, %d accesses cut from oversized commands\n", r.Dropped, r.LeftOut)
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintln(w, "note:", note)
@@ -126,19 +125,19 @@ func (r *Report) Print(w io.Writer) {
 		})
 	}
 	row("", func(o *Outcome) string { return o.Policy })
-	row("commands in one partition", func(o *Outcome) string { return percent(o.Share) })
-	row("partitions of a command, mean", func(o *Outcome) string { return fmt.Sprintf("%.2f", o.Touched) })
-	row("busiest partition, of its fair share", func(o *Outcome) string { return percent(o.Busiest) })
+	row("single-partition commands", func(o *Outcome) string { return percent(o.Share) })
+	row("mean partitions per command", func(o *Outcome) string { return fmt.Sprintf("%.2f", o.Touched) })
+	row("busiest partition, relative to mean", func(o *Outcome) string { return percent(o.Busiest) })
 	count("objects created", func(o *Outcome) int64 { return o.Created })
-	count("  of them by the fall-back", func(o *Outcome) int64 { return o.FallBacks })
-	count("objects that were there before", func(o *Outcome) int64 { return o.Met })
-	count("Replace asked about objects", func(o *Outcome) int64 { return o.Replaced })
-	count("  of them moved", func(o *Outcome) int64 { return o.Moves })
-	count("groups that Rebalance moved", func(o *Outcome) int64 { return o.Rebalanced })
-	count("calls of a program", func(o *Outcome) int64 { return o.Calls })
-	count("  of them failed", func(o *Outcome) int64 { return o.FailedCalls })
-	row("  time of one, mean", func(o *Outcome) string { return o.time(o.Mean) })
-	row("  time of the slowest", func(o *Outcome) string { return o.time(o.Slowest) })
+	count("  placed by the fallback", func(o *Outcome) int64 { return o.FallBacks })
+	count("pre-existing objects", func(o *Outcome) int64 { return o.Met })
+	count("objects passed to Replace", func(o *Outcome) int64 { return o.Replaced })
+	count("  moved", func(o *Outcome) int64 { return o.Moves })
+	count("groups moved by Rebalance", func(o *Outcome) int64 { return o.Rebalanced })
+	count("plugin calls", func(o *Outcome) int64 { return o.Calls })
+	count("  failed", func(o *Outcome) int64 { return o.FailedCalls })
+	row("  mean latency", func(o *Outcome) string { return o.time(o.Mean) })
+	row("  max latency", func(o *Outcome) string { return o.time(o.Slowest) })
 
 	for _, o := range r.Outcomes {
 		fmt.Fprintf(w, "\n%s\n", o.Policy)
@@ -152,7 +151,7 @@ func (r *Report) Print(w io.Writer) {
 			fmt.Fprintln(w, "first failure:", o.Failure)
 		}
 	}
-	fmt.Fprintf(w, "\n%d objects live elsewhere under %s than under %s\n", r.Elsewhere, a.Policy, b.Policy)
+	fmt.Fprintf(w, "\n%d objects are placed differently by %s and %s\n", r.Elsewhere, a.Policy, b.Policy)
 }
 
 func plural(n int64, what string) string {
@@ -164,7 +163,7 @@ func plural(n int64, what string) string {
 
 func percent(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) }
 
-// time writes the time of calls, where there were some.
+// formatLatency formats l, or returns "" if no calls were made.
 func (o *Outcome) time(l Latency) string {
 	if o.Calls == 0 {
 		return ""

@@ -14,38 +14,38 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Config says what is replayed, and under what.
+// Config selects the workload to replay and the policies to compare.
 type Config struct {
-	// Traces are the files; several are read as one, in the order of time. Required.
+	// Traces lists the trace files, which are merged in timestamp order. Required.
 	Traces []string
-	// Candidate is the policy that is tried. Required.
+	// Candidate is the policy to evaluate. Required.
 	Candidate Choice
-	// Against is what it is compared with; nil: the policies that the trace recorded.
+	// Baseline is the policy to compare with. If it is nil, the policies recorded in the trace are used.
 	Against *Choice
-	// Tables names the tables that both place; the others stay as they were recorded.
-	// Empty: all tables.
+	// Tables names the tables that the two policies place; other tables keep their recorded policies. If it is
+	// empty, they place all tables.
 	Tables []string
-	// Partitions is their number; 0: that of the trace.
+	// Partitions is the number of partitions to simulate. 0 means the number in the trace.
 	Partitions int
-	// Labels of partitions, beside those of the trace.
+	// Labels holds partition labels, by partition ID, to add to those in the trace.
 	Labels map[uint32]map[string]string
-	// Deadline is what a call may take. Default: 50 ms.
+	// Deadline is the time limit of a plugin call. Default: 50 ms.
 	Deadline time.Duration
 	Env      []string     // see host.Config
-	Logger   *slog.Logger // of what policies say; nil: discarded
+	Logger   *slog.Logger // receives plugin output; nil discards it
 }
 
-// maxPartitions bounds Config.Partitions.
+// maxPartitions is the upper limit of Config.Partitions.
 const maxPartitions = 1024
 
 func (c Config) withDefaults() (Config, error) {
 	switch {
 	case len(c.Traces) == 0:
-		return c, errors.New("the trace is missing")
+		return c, errors.New("a trace file is required")
 	case c.Candidate.Policy == "":
-		return c, errors.New("the policy is missing")
+		return c, errors.New("a policy is required")
 	case c.Partitions < 0 || c.Partitions > maxPartitions:
-		return c, fmt.Errorf("the number of partitions cannot be %d: from 1 to %d", c.Partitions, maxPartitions)
+		return c, fmt.Errorf("invalid number of partitions %d: must be between 1 and %d", c.Partitions, maxPartitions)
 	}
 	if c.Deadline == 0 {
 		c.Deadline = 50 * time.Millisecond
@@ -53,8 +53,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// Run replays the traces. The error says that this could not be done; what policies did
-// wrong is in the report.
+// Run replays the traces. It returns an error only if the simulation cannot run; failures of the policies appear in
+// the report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -95,15 +95,15 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		}
 	}
 	if r.report.Commands == 0 {
-		return nil, errors.New("there is no command in the trace")
+		return nil, errors.New("trace contains no commands")
 	}
 	return r.finish()
 }
 
-// replay replays one workload in two worlds.
+// replayer feeds one workload to two simulated clusters.
 type replay struct {
 	cfg    Config
-	worlds [2]*world // the candidate's and the other
+	worlds [2]*world // the candidate's and the baseline's
 	report *Report
 	first  time.Time
 }
@@ -112,11 +112,11 @@ func newWorld(choose chooser) *world {
 	return &world{choose: choose, tables: make(map[uint32]*table), objects: make(map[string]*placed), places: make(map[string]*place), policies: make(map[string]string)}
 }
 
-// chooser gives the policy for a table, and says what is to be noted of that.
+// policySelector returns the policy that places a table, and an optional note for the report.
 type chooser func(ctx context.Context, t *trace.Table, described placement.Table) (chosen configured, p policy, note string, err error)
 
-// chooses places tables by one policy, the candidate's or another. A table that the policy
-// refuses stays as it was recorded, unless it was named.
+// selectorFor returns a selector that places tables with policy p. A table whose options p rejects keeps its
+// recorded policy, unless Config.Tables names it explicitly.
 func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
 	return func(ctx context.Context, t *trace.Table, described placement.Table) (configured, policy, string, error) {
 		if len(r.cfg.Tables) > 0 && !slices.Contains(r.cfg.Tables, t.Name) {
@@ -134,7 +134,7 @@ func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
 		out.groups = described
 		var wrong *placement.OptionError
 		if errors.As(err, &wrong) && len(r.cfg.Tables) == 0 {
-			note := fmt.Sprintf("table %s stays as it was: %s refuses it: %v", t.Name, p.name(), err)
+			note := fmt.Sprintf("table %s keeps its recorded policy because %s rejects it: %v", t.Name, p.name(), err)
 			out, as, more, err := r.recorded(ctx, t, described)
 			if more != "" {
 				note += "; " + more
@@ -148,27 +148,28 @@ func (r *replay) chooses(c Choice, p policy, candidate bool) chooser {
 	}
 }
 
-// recorded places tables as they were when the trace was recorded. The program of a policy
-// is not in a trace: a table that is not simulated is counted as under hash then.
+// selectRecorded is the selector that uses the policy recorded in the trace. A trace does not contain plugins, so a
+// table that was placed by one is simulated with the hash policy. That is an error if the table is part of the
+// comparison.
 func (r *replay) recorded(ctx context.Context, t *trace.Table, described placement.Table) (configured, policy, string, error) {
 	name, options, note := t.Placement.Policy, placement.Options(t.Placement.Options), ""
 	if t.Placement.Program {
 		if slices.Contains(r.report.Tables, t.Name) {
-			return configured{}, nil, "", fmt.Errorf("it was placed by %s, a program that is not in the trace: name it with --against", name)
+			return configured{}, nil, "", fmt.Errorf("table was placed by plugin %s, which is not in the trace: specify it with --against", name)
 		}
-		note = fmt.Sprintf("table %s is counted as under hash: %s, which places it, is not in the trace", t.Name, name)
+		note = fmt.Sprintf("table %s is simulated with the hash policy because its plugin %s is not in the trace", t.Name, name)
 		name, options = "hash", nil
 	}
 	p := builtIn(name)
 	if p == nil {
-		return configured{}, nil, "", fmt.Errorf("it was placed by %s, which this program does not know", name)
+		return configured{}, nil, "", fmt.Errorf("table was placed by unknown policy %s", name)
 	}
 	out, err := p.configure(ctx, options, described)
 	out.groups = described
 	return out, p, note, err
 }
 
-// line takes a line of the trace.
+// replayLine applies one line of the trace to both clusters.
 func (r *replay) line(ctx context.Context, l *trace.Line) error {
 	switch {
 	case l.Table != nil:
@@ -184,7 +185,7 @@ func (r *replay) line(ctx context.Context, l *trace.Line) error {
 	case l.Touches != nil:
 		if len(r.worlds[0].partitions) == 0 {
 			if r.cfg.Partitions == 0 {
-				return errors.New("the trace does not tell the number of partitions: give it with --partitions")
+				return errors.New("trace does not record the number of partitions: specify it with --partitions")
 			}
 			r.partitions(nil)
 		}
@@ -203,8 +204,8 @@ func (r *replay) line(ctx context.Context, l *trace.Line) error {
 	return nil
 }
 
-// partitions takes what the trace says of partitions. Their number is that of the first
-// line that does.
+// updatePartitions applies a partitions line of the trace. The first call fixes the number of partitions; later
+// calls only update labels and the closed flag.
 func (r *replay) partitions(recorded []trace.Partition) {
 	for _, w := range r.worlds {
 		if w.partitions == nil {
@@ -232,7 +233,7 @@ func (r *replay) partitions(recorded []trace.Partition) {
 	}
 }
 
-// finish makes the report.
+// finish builds the report.
 func (r *replay) finish() (*Report, error) {
 	out := r.report
 	if len(out.Tables) == 0 {
@@ -253,7 +254,7 @@ func (r *replay) finish() (*Report, error) {
 	return out, nil
 }
 
-// finish computes what follows from what was counted.
+// finish computes the outcome's derived statistics from its counters.
 func (w *world) finish(commands int64) {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {

@@ -165,7 +165,7 @@ func TestGroups(t *testing.T) {
 	if _, err := Run(context.Background(), Config{
 		Traces: []string{w.write(t)}, Tables: []string{"orders"},
 		Candidate: Choice{Policy: "least_loaded", TableOptions: map[string]string{"placement.group": "id"}},
-	}); err == nil || !strings.Contains(err.Error(), "first columns") {
+	}); err == nil || !strings.Contains(err.Error(), "prefix of the primary key") {
 		t.Errorf("groups by another column: error %v", err)
 	}
 }
@@ -370,17 +370,17 @@ func TestRefused(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{Config{Candidate: Choice{Policy: "hash"}}, "trace is missing"},
-		{Config{Traces: []string{good}}, "policy is missing"},
+		{Config{Candidate: Choice{Policy: "hash"}}, "trace file is required"},
+		{Config{Traces: []string{good}}, "policy is required"},
 		{Config{Traces: []string{good}, Candidate: Choice{Policy: "no-such"}}, "least_loaded"},
 		{Config{Traces: []string{good + "?"}, Candidate: Choice{Policy: "hash"}}, "no such file"},
 		{Config{Traces: []string{empty}, Candidate: Choice{Policy: "hash"}}, "no command"},
-		{Config{Traces: []string{unknown.write(t)}, Candidate: Choice{Policy: "hash"}}, "does not describe table 3"},
+		{Config{Traces: []string{unknown.write(t)}, Candidate: Choice{Policy: "hash"}}, "table 3 but does not describe it"},
 		{Config{Traces: []string{nowhere.write(t)}, Candidate: Choice{Policy: "hash"}}, "--partitions"},
 		{Config{Traces: []string{good}, Candidate: Choice{Policy: "column"}}, "placement.columns"},
 		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash"}, Tables: []string{"other"}}, "no table"},
 		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash"}, Partitions: 5000}, "1024"},
-		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash", Options: map[string]string{"a": "b"}}}, "built in"},
+		{Config{Traces: []string{good}, Candidate: Choice{Policy: "hash", Options: map[string]string{"a": "b"}}}, "built-in policy"},
 	} {
 		if _, err := Run(context.Background(), c.cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: error %v, want one with %q", c.cfg, err, c.want)
@@ -397,7 +397,7 @@ func TestPrinted(t *testing.T) {
 	var text, object strings.Builder
 	r.Print(&text)
 	t.Log("\n" + text.String())
-	for _, want := range []string{"1000 commands in 9.99s, 4 partitions; 1 table: orders", "100.0 %", "column 1", "hash 1", "live elsewhere"} {
+	for _, want := range []string{"1000 commands in 9.99s, 4 partitions; 1 table: orders", "100.0 %", "column 1", "hash 1", "placed differently"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("no %q in\n%s", want, text.String())
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// world is a database as it would be under one choice of policies.
+// simulatedCluster models where a database would store its objects under one choice of policies.
 type world struct {
 	choose chooser
 
@@ -21,50 +21,51 @@ type world struct {
 	rates      []rate
 	tables     map[uint32]*table
 	objects    map[string]*placed
-	places     map[string]*place // of objects, or of groups
-	balanced   time.Time         // when policies were asked last to rebalance groups
+	places     map[string]*place // by unitName
+	balanced   time.Time         // trace time of the last Rebalance round
 	out        Outcome
-	touched    int64         // partitions, over all commands
-	spent      time.Duration // in calls
+	touched    int64         // partitions touched, summed over all commands
+	spent      time.Duration // total duration of plugin calls
 	policies   map[string]string
 	notes      []string
 }
 
-// table is a table under the world's policy.
+// simulatedTable is a table together with the policy that places it in one cluster.
 type table struct {
 	recorded *trace.Table
 	placement.Table
 	configured
 	policy policy
-	// hashed are the indexes of the columns of the key that a static home follows from.
+	// hashed holds the positions, within the key, of the columns that determine the home partition.
 	hashed []int
 }
 
-// placed is an object and where it lives.
+// simulatedObject is a row in a simulated cluster.
 type placed struct {
 	at     *place
 	bytes  int64
-	values []placement.Value // kept where Replace may want them
+	values []placement.Value // kept only if the policy implements Replace
 }
 
-// place is where an object lives, or a group of them.
+// placementUnit is the unit that is placed and moved as a whole: a single object or a placement group.
 type place struct {
 	name           string
 	partition      uint32
 	objects, bytes int64
-	// Of a group: what it is called, and how many commands it gets.
+	// Only for a placement group: its table, its key and its command rate.
 	table *table
 	key   []string
 	rate  rate
 }
 
-// rate is the number of commands in a second, the older the less.
+// decayingRate is an exponentially decaying count of commands. Dividing weight by rateTimeConstant yields commands
+// per second.
 type rate struct {
 	weight float64
 	at     time.Time
 }
 
-// rateTime is what rate forgets within, about.
+// rateTimeConstant is the time in which a decayingRate falls by a factor of e.
 const rateTime = 10 * time.Second
 
 func (r *rate) decay(now time.Time) {
@@ -74,7 +75,7 @@ func (r *rate) decay(now time.Time) {
 	}
 }
 
-// describe takes a table as it is from now on.
+// setTable adds or replaces a table definition and selects its policy.
 func (w *world) describe(ctx context.Context, recorded *trace.Table) error {
 	t := &table{recorded: recorded, Table: placement.Table{Schema: recorded.Schema, Name: recorded.Name, Key: recorded.Key,
 		Group: recorded.Placement.Group, GroupName: recorded.Placement.GroupName}}
@@ -87,7 +88,7 @@ func (w *world) describe(ctx context.Context, recorded *trace.Table) error {
 	}
 	t.configured, t.policy = chosen, p
 	t.Group, t.GroupName = chosen.groups.Group, chosen.groups.GroupName
-	if len(t.Group) > 0 { // a group has one home
+	if len(t.Group) > 0 { // all rows of a placement group share one home
 		t.columns = t.Group
 	}
 	for i, name := range t.Key {
@@ -103,11 +104,11 @@ func (w *world) describe(ctx context.Context, recorded *trace.Table) error {
 	return nil
 }
 
-// home is the partition that the static rule gives a key, or the beginning of one that has
-// all columns that decide it.
+// home returns the partition that static placement chooses for a key. key may be a prefix, as long as it covers all
+// hashed columns.
 func (w *world) home(t *table, key []string) uint32 {
 	h := fnv.New64a()
-	if len(t.columns) == 0 { // equal values of two tables live together where columns decide
+	if len(t.columns) == 0 { // otherwise equal values of different tables must hash alike
 		fmt.Fprintf(h, "%d", t.recorded.ID)
 	}
 	for _, i := range t.hashed {
@@ -117,14 +118,14 @@ func (w *world) home(t *table, key []string) uint32 {
 	return w.partitions[mix(h.Sum64())%uint64(len(w.partitions))].ID
 }
 
-// mix spreads what differs between two hashes over all bits.
+// mix scrambles the bits of a hash.
 func mix(h uint64) uint64 {
 	h ^= h >> 33
 	h *= 0xff51afd7ed558ccd
 	return h ^ h>>33
 }
 
-// allowed reports whether a partition may get objects of a table.
+// allowed reports whether a partition may receive objects of a table.
 func (w *world) allowed(t *table, id uint32) bool {
 	p := w.partition(id)
 	if p == nil || p.Closed {
@@ -138,8 +139,8 @@ func (w *world) allowed(t *table, id uint32) bool {
 	return true
 }
 
-// fallBack is where an object goes that the policy does not place: to its home, or to one
-// of those that may get it.
+// fallBack returns the partition for an object that the policy failed to place: its home if that is allowed, and
+// otherwise another allowed partition.
 func (w *world) fallBack(t *table, key []string) uint32 {
 	home := w.home(t, key)
 	if w.allowed(t, home) {
@@ -165,14 +166,14 @@ func (w *world) partition(id uint32) *placement.Partition {
 	return &w.partitions[i]
 }
 
-// move has all that lives at a place live in a partition: its load goes with it.
+// move reassigns a placement unit to a partition and updates the sizes of both partitions.
 func (w *world) move(at *place, partition uint32) {
 	w.grow(at.partition, -at.objects, -at.bytes)
 	at.partition = partition
 	w.grow(at.partition, at.objects, at.bytes)
 }
 
-// count adds objects to a place, or takes them away.
+// resizeUnit adds objects and bytes, which may be negative, to a placement unit and its partition.
 func (w *world) count(at *place, objects, bytes int64) {
 	at.objects, at.bytes = at.objects+objects, at.bytes+bytes
 	w.grow(at.partition, objects, bytes)
@@ -184,8 +185,8 @@ func (w *world) grow(id uint32, objects, bytes int64) {
 	}
 }
 
-// placeName names the place of an object among all: its own, or that of its group. key may be the
-// beginning of one that has the group's columns.
+// unitName returns the unique name of an object's placement unit. For a table with placement groups, key may be any
+// prefix that covers the group's columns.
 func placeName(t *table, key []string) string {
 	if len(t.Group) == 0 {
 		return objectName(t.recorded.ID, key)
@@ -193,7 +194,8 @@ func placeName(t *table, key []string) string {
 	return "group " + t.Schema + "\x00" + t.GroupName + "\x00" + strings.Join(key[:len(t.Group)], "\x00")
 }
 
-// objectName names an object among all: texts of PostgreSQL hold no zero byte.
+// objectName returns a unique name for an object. NUL is a safe separator because PostgreSQL text cannot contain
+// it.
 func objectName(table uint32, key []string) string {
 	return fmt.Sprint(table) + "\x00" + strings.Join(key, "\x00")
 }

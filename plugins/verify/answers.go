@@ -13,16 +13,15 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// attempts is how often a question is asked that a busy machine may have kept a policy
-// from answering in time.
+// maxAttempts is how many times a call is tried if it times out, since a busy machine can cause a spurious timeout.
 const attempts = 3
 
-// ask asks about a batch, and checks what can be checked of any answer.
+// placeBatch sends a batch to the plugin and checks that every chosen partition exists.
 func (t *trial) ask(ctx context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	return t.askOf(b, func() ([]placement.Placement, error) { return placed(t.plugin.Ask(ctx, t.question(b))) })
 }
 
-// question is what a database asks about a batch.
+// newRequest builds the request that a database would send for a batch.
 func (t *trial) question(b *placement.Batch) host.Question {
 	q := host.Question{Options: t.cfg.TableOptions, Batch: b}
 	if slices.Equal(b.Table.Columns, t.cfg.Table.Columns) {
@@ -48,11 +47,11 @@ func (t *trial) askOf(b *placement.Batch, call func() ([]placement.Placement, er
 	return answers, exist(b, answers)
 }
 
-// exist finds an answer that is no partition.
+// checkPartitionsExist returns an error if a placement names a partition that is not in the batch.
 func exist(b *placement.Batch, placed []placement.Placement) error {
 	for i, p := range placed {
 		if !slices.ContainsFunc(b.Partitions, func(known placement.Partition) bool { return known.ID == p.Partition }) {
-			return fmt.Errorf("it puts object %d in partition %d, which does not exist", i, p.Partition)
+			return fmt.Errorf("placed object %d in partition %d, which does not exist", i, p.Partition)
 		}
 	}
 	return nil
@@ -65,7 +64,7 @@ func (t *trial) place(ctx context.Context, objects int) (string, error) {
 	}
 	if objects == 1 {
 		if placed[0].Reason == "" {
-			return fmt.Sprintf("in partition %d, and gives no reason for SHOW PLACEMENT HISTORY", placed[0].Partition), nil
+			return fmt.Sprintf("in partition %d, without a reason for SHOW PLACEMENT HISTORY", placed[0].Partition), nil
 		}
 		return fmt.Sprintf("in partition %d: %s", placed[0].Partition, placed[0].Reason), nil
 	}
@@ -80,8 +79,8 @@ func (t *trial) place(ctx context.Context, objects int) (string, error) {
 	return "by partition " + strings.Join(parts, ", "), nil
 }
 
-// deadlineCalls is the number of calls that are timed; lateCalls may be late, on a machine
-// that has other things to do.
+// deadlineCalls is the number of calls that checkDeadline times. Up to maxLateCalls of them may time out, to allow
+// for a busy machine.
 const (
 	deadlineCalls = 200
 	lateCalls     = 2
@@ -104,7 +103,7 @@ func (t *trial) deadline(ctx context.Context) (string, error) {
 		times = append(times, time.Since(began))
 	}
 	slices.Sort(times)
-	return fmt.Sprintf("p50 %s, p99 %s of %s", times[len(times)/2].Round(10*time.Microsecond),
+	return fmt.Sprintf("p50 %s, p99 %s, deadline %s", times[len(times)/2].Round(10*time.Microsecond),
 		times[len(times)*99/100].Round(10*time.Microsecond), t.cfg.Deadline), nil
 }
 
@@ -126,10 +125,11 @@ func (t *trial) concurrent(ctx context.Context) (string, error) {
 	for range callers {
 		err = errors.Join(err, <-errs)
 	}
-	return fmt.Sprintf("%d at once", callers), err
+	return fmt.Sprintf("%d concurrent callers", callers), err
 }
 
-// survive asks what a policy may refuse, but must not die or hang of, nor answer wrongly.
+// checkSurvives sends an unusual batch. The policy may return an error, but it must not crash, hang or return an
+// invalid response.
 func (t *trial) survive(ctx context.Context, b *placement.Batch) (string, error) {
 	pid := t.plugin.Status().PID
 	_, err := t.ask(ctx, b)
@@ -160,7 +160,8 @@ func (t *trial) otherTable(ctx context.Context) (string, error) {
 	return "", err
 }
 
-// closed asks where half of the partitions are closed.
+// checkClosedPartitions sends a batch in which half of the partitions are closed, and reports how many objects the
+// policy places in them.
 func (t *trial) closed(ctx context.Context) (string, error) {
 	b := sample(t.cfg.Table, 100)
 	for i := range b.Partitions {
@@ -172,17 +173,17 @@ func (t *trial) closed(ctx context.Context) (string, error) {
 	}
 	inClosed := 0
 	for _, p := range placed {
-		if p.Partition%2 == 1 { // ids count from 1
+		if p.Partition%2 == 1 { // IDs start at 1, so the odd ones are closed
 			inClosed++
 		}
 	}
 	if inClosed > 0 {
-		return fmt.Sprintf("it gives them %d of 100 objects, which go to the fall-back", inClosed), nil
+		return fmt.Sprintf("chose a closed partition for %d of 100 objects; the fallback would place those", inClosed), nil
 	}
-	return "it leaves them alone", nil
+	return "avoids them", nil
 }
 
-// unknownOption gives an option that no policy has.
+// checkUnknownOption checks that the policy rejects a table option that it does not know.
 func (t *trial) unknownOption(ctx context.Context) (string, error) {
 	options := make(map[string]string)
 	maps.Copy(options, t.cfg.TableOptions)
@@ -191,17 +192,17 @@ func (t *trial) unknownOption(ctx context.Context) (string, error) {
 	var wrong *placement.OptionError
 	switch {
 	case err == nil:
-		return "", errors.New("it accepts verify.no_such_option")
+		return "", errors.New("accepted the option verify.no_such_option")
 	case !errors.As(err, &wrong):
 		return "", err
 	}
 	return wrong.Allowed, nil
 }
 
-// deterministic asks one copy several times, and another one.
+// checkDeterministic sends the same batch several times, and once to a second process, and compares the placements.
 func (t *trial) deterministic(ctx context.Context) (string, error) {
 	if !t.plugin.Status().Deterministic {
-		return "it does not say so", nil
+		return "not declared", nil
 	}
 	first, err := t.ask(ctx, sample(t.cfg.Table, 100))
 	if err != nil {
@@ -213,7 +214,7 @@ func (t *trial) deterministic(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if !slices.Equal(first, again) {
-			return "", errors.New("the same question gets different answers")
+			return "", errors.New("the same batch got different placements")
 		}
 	}
 	other, err := t.host.Open(ctx, t.spec)
@@ -224,18 +225,19 @@ func (t *trial) deterministic(ctx context.Context) (string, error) {
 	b := sample(t.cfg.Table, 100)
 	copied, err := t.askOf(b, func() ([]placement.Placement, error) { return placed(other.Ask(ctx, t.question(b))) })
 	if err == nil && !slices.Equal(first, copied) {
-		err = errors.New("two copies of the program answer the same question differently")
+		err = errors.New("two processes returned different placements for the same batch")
 	}
-	return "the same answer six times, and by a second copy", err
+	return "same placements six times, and from a second process", err
 }
 
-// readsNoOthers asks with the values of all columns, and with those that the policy reads.
+// checkReadColumns checks that the placements are the same whether the policy gets all columns or only those that
+// it declared.
 func (t *trial) readsNoOthers(ctx context.Context) (string, error) {
 	switch {
 	case t.reads == nil:
-		return "it gets all", nil
+		return "receives all columns", nil
 	case !t.plugin.Status().Deterministic:
-		return "it is not deterministic: not tried", nil
+		return "skipped: not deterministic", nil
 	}
 	named, err := t.ask(ctx, sample(t.cfg.Table, 100))
 	if err != nil {
@@ -245,18 +247,18 @@ func (t *trial) readsNoOthers(ctx context.Context) (string, error) {
 	q.Columns = nil
 	all, err := t.askOf(q.Batch, func() ([]placement.Placement, error) { return placed(t.plugin.Ask(ctx, q)) })
 	if err == nil && !slices.Equal(named, all) {
-		err = errors.New("it answers differently where it gets all columns")
+		err = errors.New("placements differ if all columns are sent")
 	}
-	return "the same answer with all", err
+	return "same placements if all columns are sent", err
 }
 
-// answersObjectwise asks about objects together and one by one.
+// checkObjectwise checks that objects get the same placements in one batch as they do individually.
 func (t *trial) answersObjectwise(ctx context.Context) (string, error) {
 	switch {
 	case !t.objectwise:
-		return "it does not say so", nil
+		return "not declared", nil
 	case t.reads == nil:
-		return "", errors.New("it says so, and does not name the columns that it reads")
+		return "", errors.New("declares Objectwise but not the columns that it reads")
 	}
 	const objects = 20
 	all, err := t.ask(ctx, sample(t.cfg.Table, objects))
@@ -271,13 +273,14 @@ func (t *trial) answersObjectwise(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if one[0] != all[i] {
-			return "", fmt.Errorf("object %d goes to partition %d (%s) with others, and to %d (%s) by itself", i, all[i].Partition, all[i].Reason, one[0].Partition, one[0].Reason)
+			return "", fmt.Errorf("object %d goes to partition %d (%s) in a batch, but to %d (%s) alone", i, all[i].Partition, all[i].Reason, one[0].Partition, one[0].Reason)
 		}
 	}
-	return fmt.Sprintf("the same answers about %d objects together and one by one", objects), nil
+	return fmt.Sprintf("same placements for %d objects in a batch and individually", objects), nil
 }
 
-// content asks again about objects that live where the policy has put them.
+// checkStable places objects and then submits them again as existing objects. A deterministic policy must leave all
+// of them in place.
 func (t *trial) content(ctx context.Context) (string, error) {
 	placed, err := t.ask(ctx, sample(t.cfg.Table, 100))
 	if err != nil {
@@ -292,16 +295,16 @@ func (t *trial) content(ctx context.Context) (string, error) {
 	case moved == 0:
 		return "100 of 100 objects stay", nil
 	case t.plugin.Status().Deterministic:
-		return "", fmt.Errorf("%d of 100 objects are to move at once", moved)
+		return "", fmt.Errorf("%d of 100 objects would move again immediately", moved)
 	}
-	return fmt.Sprintf("%d of 100 objects are to move at once", moved), nil
+	return fmt.Sprintf("%d of 100 objects would move again immediately", moved), nil
 }
 
-// replaces asks about objects that live all in one partition and have changed, has them
-// moved, and asks again.
+// checkReplace calls Replace for objects that are all in one partition, applies the moves, and checks that a second
+// call moves nothing.
 func (t *trial) replaces(ctx context.Context) (string, error) {
 	if len(t.replace) == 0 {
-		return "it is not asked again", nil
+		return "not implemented", nil
 	}
 	now := make([]placement.Placement, 100)
 	for i := range now {
@@ -328,12 +331,12 @@ func (t *trial) replaces(ctx context.Context) (string, error) {
 		now = answers
 	}
 	if moved[1] > 0 {
-		return "", fmt.Errorf("%d of 100 objects are to move on at once, when they have arrived", moved[1])
+		return "", fmt.Errorf("%d of 100 objects would move again right after relocation", moved[1])
 	}
-	return fmt.Sprintf("%d of 100 objects move, and stay then", moved[0]), nil
+	return fmt.Sprintf("%d of 100 objects move and then stay", moved[0]), nil
 }
 
-// living makes a batch of objects that live somewhere.
+// existingBatch returns a batch of sample objects that are already in the given partitions.
 func living(table placement.Table, where []placement.Placement) *placement.Batch {
 	b := sample(table, len(where))
 	for i := range b.Objects {

@@ -8,14 +8,15 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// balanceRounds is how often a policy may be asked until it is content with where groups live.
-// It may move one group at a time.
+// maxRebalanceRounds is the number of Rebalance calls within which a policy must stop moving groups. It allows for
+// policies that move one group per call.
 const balanceRounds = 50
 
-// balances shows the policy groups that live all in one partition, does what it says, and asks again.
+// checkRebalance starts with all placement groups in one partition and applies the policy's moves until it requests
+// no more.
 func (t *trial) balances(ctx context.Context) (string, error) {
 	if !t.rebalances {
-		return "it is not asked", nil
+		return "not implemented", nil
 	}
 	b := busyGroups(t.cfg.Table)
 	moved := 0
@@ -26,24 +27,24 @@ func (t *trial) balances(ctx context.Context) (string, error) {
 			return "", err
 		}
 		if len(moves) == 0 {
-			return fmt.Sprintf("%d times one of %d groups moves, and all stay then", moved, len(b.Groups)), nil
+			return fmt.Sprintf("converges after %d moves among %d groups", moved, len(b.Groups)), nil
 		}
 		for _, m := range moves {
 			g := &b.Groups[m.Group]
 			switch {
 			case exist(&placement.Batch{Partitions: b.Partitions}, []placement.Placement{{Partition: m.Partition}}) != nil:
-				return "", fmt.Errorf("it moves group %d to partition %d, which does not exist", m.Group, m.Partition)
+				return "", fmt.Errorf("moved group %d to partition %d, which does not exist", m.Group, m.Partition)
 			case g.Pinned:
-				return "", fmt.Errorf("it moves group %d, which is pinned", m.Group)
+				return "", fmt.Errorf("moved group %d, which is pinned", m.Group)
 			}
 			g.Partition = m.Partition
 			moved++
 		}
 	}
-	return "", errors.New("it moves groups again and again")
+	return "", errors.New("never stops moving groups")
 }
 
-// busyGroups are groups of a table, of which a few get most of the commands.
+// sampleBalance returns placement groups with skewed traffic: a few of them receive most of the commands.
 func busyGroups(table placement.Table) *placement.Balance {
 	b := &placement.Balance{Table: &table, Partitions: partitions()}
 	values := sample(table, 20).Objects
@@ -57,7 +58,7 @@ func busyGroups(table placement.Table) *placement.Balance {
 	return b
 }
 
-// measure gives partitions the load of their groups.
+// updatePartitionLoads sets each partition's size and traffic to the sum over its placement groups.
 func measure(b *placement.Balance) {
 	for i := range b.Partitions {
 		p := &b.Partitions[i]

@@ -1,5 +1,5 @@
-// Package verify tries a placement policy's program out, as a server would use it
-// and as a bad day would: what `ssmr-server plugin verify` prints.
+// Package verify implements `ssmr-server plugin verify`. It runs conformance checks on a placement policy plugin:
+// normal requests, unusual input and process failures.
 //
 //	report, err := verify.Run(ctx, verify.Config{Program: "./geo-policy"})
 //	report.Print(os.Stdout)

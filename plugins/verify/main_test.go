@@ -115,18 +115,18 @@ func (f faulty) Rebalance(_ context.Context, b *placement.Balance) ([]placement.
 func TestFaultsAreFound(t *testing.T) {
 	for fault, check := range map[string]string{
 		"none":      "",
-		"nameless":  "starts and says who it is",
+		"nameless":  "starts and reports name and version",
 		"elsewhere": "accepts the table's options",
-		"lax":       "refuses an option that it does not know",
+		"lax":       "rejects an unknown option",
 		"nowhere":   "places one object",
-		"slow":      "keeps the deadline",
-		"random":    "is deterministic, if it says so",
-		"copies":    "is deterministic, if it says so",
-		"ping_pong": "is content with what it has chosen",
-		"restless":  "says where changed objects are to live",
+		"slow":      "meets the deadline",
+		"random":    "is deterministic, if declared",
+		"copies":    "is deterministic, if declared",
+		"ping_pong": "keeps its placements stable",
+		"restless":  "relocates updated objects",
 		"gradual":   "",
-		"unsteady":  "says where busy groups are to live",
-		"fragile":   "nulls everywhere",
+		"unsteady":  "rebalances placement groups",
+		"fragile":   "all values NULL",
 		"panics":    "places one object",
 	} {
 		t.Run(fault, func(t *testing.T) {

@@ -11,22 +11,22 @@ import (
 	"github.com/ssmr/ssmr/plugins/host"
 )
 
-// panics are the first lines of the panics that the program has had.
+// panicLog records the first line of each panic that the plugin prints.
 type panics struct {
-	mu    sync.Mutex // guards what follows
-	last  string     // that no check has taken yet
+	mu    sync.Mutex // guards the fields below
+	last  string     // the latest panic, until a check takes it
 	known map[string]bool
 }
 
-// any reports whether there was one.
+// any reports whether the plugin has panicked at all.
 func (p *panics) any() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.last != "" || len(p.known) > 0
 }
 
-// take returns the panic that has ended the program, empty where it has ended otherwise, and
-// whether there was the same before.
+// take returns and clears the latest panic line, which is empty if the plugin exited without a panic. known is true
+// if the same line was seen before.
 func (p *panics) take() (line string, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -41,18 +41,18 @@ func (p *panics) take() (line string, known bool) {
 	return line, known
 }
 
-// panicHandler is a log's handler that looks for panics in what the program writes.
+// panicHandler is a slog.Handler that looks for panics in the plugin's output.
 type panicHandler struct {
 	slog.Handler
 	panics *panics
 }
 
-// Enabled takes what programs write, whatever is logged of it.
+// Enabled accepts info level and above regardless of the wrapped handler, so that all plugin output is inspected.
 func (h panicHandler) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelInfo || h.Handler.Enabled(ctx, level)
 }
 
-// Handle looks at a line, and passes it on.
+// Handle records the line if it starts a panic, and forwards it to the wrapped handler.
 func (h panicHandler) Handle(ctx context.Context, r slog.Record) error {
 	if line := strings.TrimSpace(r.Message); strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
 		h.panics.mu.Lock()
@@ -65,21 +65,21 @@ func (h panicHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// WithAttrs returns a handler that adds these.
+// WithAttrs implements slog.Handler.
 func (h panicHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return panicHandler{h.Handler.WithAttrs(attrs), h.panics}
 }
 
-// WithGroup returns a handler that adds the group.
+// WithGroup implements slog.Handler.
 func (h panicHandler) WithGroup(name string) slog.Handler {
 	return panicHandler{h.Handler.WithGroup(name), h.panics}
 }
 
-// errDied says that the program has ended of a question.
-var errDied = errors.New("it died")
+// errCrashed means that a request made the plugin exit.
+var errDied = errors.New("plugin crashed")
 
-// awaitAnother waits until another program runs than the one that has ended. What that has
-// written is read by then.
+// awaitRestart waits until a new process has replaced the one that exited. By then all output of the old process
+// has been read.
 func (t *trial) awaitAnother(ended host.ProgramID) {
 	for began := time.Now(); time.Since(began) < patience; time.Sleep(5 * time.Millisecond) {
 		if now := t.plugin.Running(); now != 0 && now != ended {

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// partitions are the four partitions of a trial: two in each of two regions.
+// samplePartitions returns the four partitions that the checks use, two in each of two regions.
 func partitions() []placement.Partition {
 	list := make([]placement.Partition, 4)
 	for i := range list {
@@ -25,7 +25,7 @@ func partitions() []placement.Partition {
 	return list
 }
 
-// sample makes a batch of objects of a table.
+// sampleBatch returns a batch with the given number of generated objects.
 func sample(table placement.Table, objects int) *placement.Batch {
 	b := &placement.Batch{Table: &table, Partitions: partitions()}
 	for i := range objects {
@@ -38,7 +38,7 @@ func sample(table placement.Table, objects int) *placement.Batch {
 	return b
 }
 
-// value makes a value for a column, as PostgreSQL writes it.
+// sampleValue generates the i-th value for a column, in PostgreSQL's text format.
 func value(c placement.Column, i int) string {
 	base, _, _ := strings.Cut(c.Type, "(")
 	switch base {
@@ -58,7 +58,7 @@ func value(c placement.Column, i int) string {
 		return fmt.Sprintf(`{"n": %d}`, i)
 	}
 	switch strings.ToLower(c.Name) {
-	case "region": // of a partition
+	case "region": // matches the sample partitions' labels
 		return []string{"eu", "us"}[i%2]
 	case "country":
 		return []string{"de", "fr", "us", "br", "jp"}[i%5]
@@ -66,13 +66,13 @@ func value(c placement.Column, i int) string {
 	return fmt.Sprintf("%s-%d", c.Name, i%17)
 }
 
-// input is a batch that no server should send, but might.
+// edgeCase is a named, unusual batch that a plugin must survive.
 type input struct {
 	name  string
 	batch *placement.Batch
 }
 
-// rubbish makes batches that are strange in one way each.
+// edgeCases returns batches that are each unusual in one way.
 func rubbish(table placement.Table) []input {
 	each := func(objects int, change func(*placement.Batch)) *placement.Batch {
 		b := sample(table, objects)
@@ -89,10 +89,10 @@ func rubbish(table placement.Table) []input {
 		}
 	}
 	return []input{
-		{"nulls everywhere", each(3, all(placement.Value{Null: true}))},
-		{"empty texts", each(3, all(placement.Value{}))},
-		{"a text of 1 MB", each(1, all(placement.Value{Text: strings.Repeat("x", 1<<20)}))},
-		{"odd characters", each(2, all(placement.Value{Text: "\u202e\u0000'\";--\n日本語"}))},
+		{"all values NULL", each(3, all(placement.Value{Null: true}))},
+		{"empty strings", each(3, all(placement.Value{}))},
+		{"1 MB strings", each(1, all(placement.Value{Text: strings.Repeat("x", 1<<20)}))},
+		{"unusual characters", each(2, all(placement.Value{Text: "\u202e\u0000'\";--\n日本語"}))},
 		{"no objects", each(0, func(*placement.Batch) {})},
 		{"objects without values", each(3, func(b *placement.Batch) {
 			for i := range b.Objects {
@@ -105,12 +105,12 @@ func rubbish(table placement.Table) []input {
 				b.Objects[i].Home = b.Partitions[0].ID
 			}
 		})},
-		{"partitions without load and labels", each(3, func(b *placement.Batch) {
+		{"partitions without statistics or labels", each(3, func(b *placement.Batch) {
 			for i := range b.Partitions {
 				b.Partitions[i] = placement.Partition{ID: b.Partitions[i].ID}
 			}
 		})},
-		{"closed partitions", each(3, func(b *placement.Batch) {
+		{"all partitions closed", each(3, func(b *placement.Batch) {
 			for i := range b.Partitions {
 				b.Partitions[i].Closed = true
 			}
@@ -119,14 +119,15 @@ func rubbish(table placement.Table) []input {
 	}
 }
 
-// ParseTable makes a table of its columns ("id bigint, total numeric(12,2)"), its key
-// ("id, tenant"; empty: the first column, or that of group), and the columns of its groups ("tenant"; empty: it has none).
+// ParseTable builds a table from three comma-separated lists. columns holds column definitions, such as "id bigint,
+// total numeric(12,2)". key names the primary key columns; if it is empty, the group columns or else the first
+// column are used. group names the placement group columns, and is empty for a table without placement groups.
 func ParseTable(columns, key, group string) (placement.Table, error) {
 	table := placement.Table{Schema: "public", Name: "verify"}
 	for _, column := range splitOutside(columns) {
 		name, typ, ok := strings.Cut(strings.TrimSpace(column), " ")
 		if !ok {
-			return table, fmt.Errorf("%q is not a column: its type is missing", strings.TrimSpace(column))
+			return table, fmt.Errorf("column definition %q has no type", strings.TrimSpace(column))
 		}
 		table.Columns = append(table.Columns, placement.Column{Name: name, Type: strings.TrimSpace(typ)})
 	}
@@ -135,7 +136,7 @@ func ParseTable(columns, key, group string) (placement.Table, error) {
 	}
 	for name := range strings.SplitSeq(key, ",") {
 		if name = strings.TrimSpace(name); table.Column(name) < 0 {
-			return table, fmt.Errorf("the column %q of the key does not exist", name)
+			return table, fmt.Errorf("key column %q does not exist", name)
 		}
 		table.Key = append(table.Key, name)
 	}
@@ -146,13 +147,13 @@ func ParseTable(columns, key, group string) (placement.Table, error) {
 		table.Group = append(table.Group, strings.TrimSpace(name))
 	}
 	if n := len(table.Group); n > len(table.Key) || !slices.Equal(table.Group, table.Key[:n]) {
-		return table, fmt.Errorf("the columns of a group are the first ones of the key (%s), and not %s", strings.Join(table.Key, ", "), group)
+		return table, fmt.Errorf("group columns must be a prefix of the key (%s), got %s", strings.Join(table.Key, ", "), group)
 	}
 	table.GroupName = table.Name
 	return table, nil
 }
 
-// splitOutside splits a text at the commas that are not in parentheses.
+// splitTopLevel splits s at the commas that are not inside parentheses.
 func splitOutside(s string) []string {
 	var parts []string
 	depth, start := 0, 0

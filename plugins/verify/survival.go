@@ -19,14 +19,14 @@ const (
 	halted = syscall.SIGSTOP
 )
 
-// patience is how long a trial waits for a program.
+// processTimeout limits how long a check waits for the plugin to restart or exit.
 const patience = 10 * time.Second
 
-// comesBack sends the program a signal, and waits for another to answer.
+// checkRestart sends the plugin a signal and waits for a restarted process to respond.
 func (t *trial) comesBack(ctx context.Context, s syscall.Signal) (string, error) {
 	pid := t.plugin.Status().PID
 	if pid == 0 {
-		return "", errors.New("it does not run")
+		return "", errors.New("plugin is not running")
 	}
 	if err := syscall.Kill(pid, s); err != nil {
 		return "", err
@@ -39,14 +39,14 @@ func (t *trial) comesBack(ctx context.Context, s syscall.Signal) (string, error)
 			}
 		}
 		if time.Since(began) > patience || ctx.Err() != nil {
-			return "", errors.New("it does not answer again")
+			return "", errors.New("plugin did not recover")
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-// endsWithServer starts the program as a server does, ends its standard input, and
-// waits for it to end: what happens where the kernel does not kill it.
+// checkExitsWithServer starts the plugin as a server would, closes its standard input and waits for it to exit. On
+// platforms without a parent-death signal, this is the only way for a plugin to notice that the server died.
 func (t *trial) endsWithServer(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -78,7 +78,7 @@ func (t *trial) endsWithServer(ctx context.Context) (string, error) {
 	_ = stdin.Close()
 	_ = cmd.Wait()
 	if ctx.Err() != nil {
-		return "", errors.New("it goes on when its standard input has ended")
+		return "", errors.New("plugin keeps running after its standard input is closed")
 	}
-	return fmt.Sprintf("%s after its standard input", time.Since(began).Round(time.Millisecond)), nil
+	return fmt.Sprintf("%s after standard input was closed", time.Since(began).Round(time.Millisecond)), nil
 }

@@ -17,53 +17,53 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Config says what is tried out.
+// Config selects the plugin to verify and the table to test it with.
 type Config struct {
-	// Program is the path of the policy's program. Required.
+	// Program is the path of the plugin executable. Required.
 	Program string
-	// Options are the policy's own (CREATE PLACEMENT POLICY ... WITH); Table is the table that it
-	// is asked about, with TableOptions (WITH of CREATE TABLE). The zero Table has a key
-	// and columns country, tenant and amount.
+	// Options are the policy-wide options (CREATE PLACEMENT POLICY ... WITH). Table is the table to test with, and
+	// TableOptions are its options (CREATE TABLE ... WITH). The zero Table selects a default with the key id and
+	// the columns country, tenant and amount.
 	Options      map[string]string
 	Table        placement.Table
 	TableOptions map[string]string
 	PlainText    bool     // see host.Spec
 	Env          []string // see host.Config
-	// Deadline is what a call may take. Default: 50 ms.
+	// Deadline is the time limit of a plugin call. Default: 50 ms.
 	Deadline time.Duration
-	Logger   *slog.Logger // of what the policy says; nil: discarded
+	Logger   *slog.Logger // receives plugin output; nil discards it
 }
 
-// Check is one thing that was tried.
+// Check is the result of one check.
 type Check struct {
-	Group  string // of checks, as a heading
+	Group  string // heading under which the check is printed
 	Name   string
 	OK     bool
 	Detail string
-	// Means says what a failure means to a database, where that is not plain.
+	// Consequence explains how a failure of this check would affect a database. It is empty if that is obvious.
 	Means string
-	// Known says that the program has panicked as in a check before: it is one fault.
+	// Duplicate is true if the plugin hit the same panic as in an earlier check, so that both count as one bug.
 	Known bool
 }
 
-// Report is what was found out.
+// Report holds the results of all checks.
 type Report struct {
 	Policy, Version, SHA256 string
-	Table                   string // that it was asked about, in words
+	Table                   string // description of the table that was used
 	Checks                  []Check
 }
 
-// OK reports whether nothing was found wrong.
+// OK reports whether at least one check ran and all checks passed.
 func (r *Report) OK() bool {
 	return len(r.Checks) > 0 && !slices.ContainsFunc(r.Checks, func(c Check) bool { return !c.OK })
 }
 
-// Print writes the report for people.
+// Print writes the report in human-readable form.
 func (r *Report) Print(w io.Writer) {
 	if r.Policy != "" {
 		fmt.Fprintf(w, "policy %s, version %s\nsha256 %s\n", r.Policy, r.Version, r.SHA256)
 	}
-	fmt.Fprintf(w, "asked about %s\n", r.Table)
+	fmt.Fprintf(w, "tested with %s\n", r.Table)
 	failed, known, group := 0, 0, ""
 	for _, c := range r.Checks {
 		if c.Group != group {
@@ -91,29 +91,30 @@ func (r *Report) Print(w io.Writer) {
 		fmt.Fprintf(w, "\n%d of %d checks failed\n", failed, len(r.Checks))
 	}
 	if known > 0 {
-		fmt.Fprintf(w, "%d more met a panic that is told above\n", known)
+		fmt.Fprintf(w, "%d more hit a panic that is reported above\n", known)
 	}
 }
 
-// trial is a policy under trial.
+// verifier runs the checks against one plugin and collects the report.
 type trial struct {
 	cfg        Config
 	host       *host.Host
 	spec       host.Spec
 	plugin     *host.Plugin
-	replace    []string // columns whose update makes it be asked again
-	reads      []int    // columns that it looks at; nil: all
-	objectwise bool     // as it claims
-	rebalances bool     // likewise
-	group      string   // of the checks that are made
+	replace    []string // columns whose update triggers Replace
+	reads      []int    // indexes of the columns that the policy reads; nil means all
+	objectwise bool     // the policy declares placement.Objectwise
+	rebalances bool     // the policy implements placement.Rebalancer
+	group      string   // heading for the checks that are now running
 	panics     *panics
 	report     Report
 }
 
-// Run tries the program out. The error says that the trial itself could not be made.
+// Run verifies the plugin. It returns an error only if the checks could not be run; failed checks appear in the
+// report.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if cfg.Program == "" {
-		return nil, errors.New("the program is missing")
+		return nil, errors.New("a plugin executable is required")
 	}
 	path, err := filepath.Abs(cfg.Program)
 	if err != nil {
@@ -152,7 +153,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	return &t.report, ctx.Err()
 }
 
-// describe says in words which table a policy is asked about.
+// describe returns a human-readable description of a table and its options.
 func describe(table placement.Table, options map[string]string) string {
 	columns := make([]string, len(table.Columns))
 	for i, c := range table.Columns {
@@ -160,7 +161,7 @@ func describe(table placement.Table, options map[string]string) string {
 	}
 	text := fmt.Sprintf("a table with the columns %s; its key is %s", strings.Join(columns, ", "), strings.Join(table.Key, ", "))
 	if len(table.Group) > 0 {
-		text += "; rows with the same " + strings.Join(table.Group, ", ") + " are a group"
+		text += "; rows with the same " + strings.Join(table.Group, ", ") + " form a placement group"
 	}
 	for i, name := range slices.Sorted(maps.Keys(options)) {
 		text += []string{"; with ", ", "}[min(i, 1)] + name + " = " + options[name]
@@ -168,48 +169,48 @@ func describe(table placement.Table, options map[string]string) string {
 	return text
 }
 
-// What failures mean.
+// Texts for Check.Consequence that several checks share.
 const (
-	wouldFallBack = "A database gives the statement's objects to the table's fall-back, and tells the client."
-	wouldRestart  = "A database kills the program and starts it again; until it is back, the table's fall-back places objects."
+	wouldFallBack = "A database would place the statement's rows with the table's fallback policy and warn the client."
+	wouldRestart  = "A database would restart the plugin and use the table's fallback policy in the meantime."
 )
 
 func (t *trial) run(ctx context.Context) {
-	t.group = "The start"
-	if !t.check("starts and says who it is", "CREATE PLACEMENT POLICY fails.", func() (string, error) { return t.start(ctx) }) {
+	t.group = "Startup"
+	if !t.check("starts and reports name and version", "CREATE PLACEMENT POLICY fails.", func() (string, error) { return t.start(ctx) }) {
 		return
 	}
 	if !t.check("accepts the table's options", "CREATE TABLE fails.", func() (string, error) { return t.configure(ctx) }) {
 		return
 	}
-	t.check("refuses an option that it does not know", "A typing error in an option is found by nobody.", func() (string, error) { return t.unknownOption(ctx) })
+	t.check("rejects an unknown option", "A misspelled option would go unnoticed.", func() (string, error) { return t.unknownOption(ctx) })
 	t.group = "Answers"
 	if !t.check("places one object", wouldFallBack, func() (string, error) { return t.place(ctx, 1) }) && t.panics.any() {
-		return // as it would at all that follows
+		return // the remaining checks would panic too
 	}
-	t.check("places a statement of 1000 objects", wouldFallBack, func() (string, error) { return t.place(ctx, 1000) })
-	t.check("knows of closed partitions", wouldFallBack, func() (string, error) { return t.closed(ctx) })
-	t.check("keeps the deadline", wouldFallBack, func() (string, error) { return t.deadline(ctx) })
-	t.check("answers several callers", wouldFallBack, func() (string, error) { return t.concurrent(ctx) })
-	t.check("is deterministic, if it says so", "Nodes place objects differently: each runs its own copy.", func() (string, error) { return t.deterministic(ctx) })
-	t.check("names all columns that it reads", "It sees NULL in a column that it has not named.", func() (string, error) { return t.readsNoOthers(ctx) })
-	t.check("answers objectwise, if it says so", "Answers that are given again are not what it would say.", func() (string, error) { return t.answersObjectwise(ctx) })
-	t.check("is content with what it has chosen", "MOVE ... TO POLICY moves objects to and fro.", func() (string, error) { return t.content(ctx) })
-	t.check("says where changed objects are to live", "They stay where they are.", func() (string, error) { return t.replaces(ctx) })
-	t.check("says where busy groups are to live", "They stay where they are.", func() (string, error) { return t.balances(ctx) })
-	t.group = "Rubbish"
+	t.check("places a batch of 1000 objects", wouldFallBack, func() (string, error) { return t.place(ctx, 1000) })
+	t.check("handles closed partitions", wouldFallBack, func() (string, error) { return t.closed(ctx) })
+	t.check("meets the deadline", wouldFallBack, func() (string, error) { return t.deadline(ctx) })
+	t.check("handles concurrent calls", wouldFallBack, func() (string, error) { return t.concurrent(ctx) })
+	t.check("is deterministic, if declared", "Nodes would place objects differently, because each runs its own process.", func() (string, error) { return t.deterministic(ctx) })
+	t.check("declares all columns that it reads", "The policy would see NULL in the columns that it does not declare.", func() (string, error) { return t.readsNoOthers(ctx) })
+	t.check("is objectwise, if declared", "Cached placements would differ from the policy's own.", func() (string, error) { return t.answersObjectwise(ctx) })
+	t.check("keeps its placements stable", "MOVE ... TO POLICY would move objects back and forth.", func() (string, error) { return t.content(ctx) })
+	t.check("relocates updated objects", "Updated objects would not be relocated.", func() (string, error) { return t.replaces(ctx) })
+	t.check("rebalances placement groups", "Busy placement groups would not be moved.", func() (string, error) { return t.balances(ctx) })
+	t.group = "Unusual input"
 	for _, r := range rubbish(t.cfg.Table) {
 		t.check(r.name, wouldRestart, func() (string, error) { return t.survive(ctx, r.batch) })
 	}
-	t.check("a table that has changed", wouldFallBack, func() (string, error) { return t.otherTable(ctx) })
-	t.group = "Bad days"
-	t.check("comes back after kill -9", "", func() (string, error) { return t.comesBack(ctx, killed) })
-	t.check("is replaced when it is stopped", "", func() (string, error) { return t.comesBack(ctx, halted) })
-	t.check("ends with the server", "It may outlive a server that was killed.", func() (string, error) { return t.endsWithServer(ctx) })
+	t.check("a table with an added column", wouldFallBack, func() (string, error) { return t.otherTable(ctx) })
+	t.group = "Process failures"
+	t.check("restarts after kill -9", "", func() (string, error) { return t.comesBack(ctx, killed) })
+	t.check("restarts after SIGSTOP", "", func() (string, error) { return t.comesBack(ctx, halted) })
+	t.check("exits with the server", "The plugin could outlive a server that was killed.", func() (string, error) { return t.endsWithServer(ctx) })
 }
 
-// check runs one trial and notes what came of it. One that ends the program is over when that
-// runs again: the next one is not to blame.
+// check runs one check, adds its result to the report and returns whether it passed. If the plugin crashed, check
+// waits for the restart, so that the next check does not fail too.
 func (t *trial) check(name, means string, try func() (string, error)) bool {
 	c := Check{Group: t.group, Name: name, Means: means}
 	running := host.ProgramID(0)
@@ -241,19 +242,18 @@ func (t *trial) start(ctx context.Context) (string, error) {
 	s := p.Status()
 	t.report.Policy, t.report.Version, t.report.SHA256 = s.Name, s.Version, s.SHA256
 	if s.Name == "" || s.Version == "" {
-		return "", errors.New("its name or its version is empty")
+		return "", errors.New("plugin reported an empty name or version")
 	}
 	return fmt.Sprintf("in %s", time.Since(began).Round(time.Millisecond)), nil
 }
 
-// withFlag adds to the error of a wrong or missing option how it is given to ssmr-server plugin
-// verify.
+// addFlagHint extends an option error with the flag of "ssmr-server plugin verify" that sets the option.
 func withFlag(err error, flag string) error {
 	var wrong *placement.OptionError
 	if !errors.As(err, &wrong) {
 		return err
 	}
-	return fmt.Errorf("%w; give it with %s %s=<value>", err, flag, wrong.Option)
+	return fmt.Errorf("%w; set it with %s %s=<value>", err, flag, wrong.Option)
 }
 
 func (t *trial) configure(ctx context.Context) (string, error) {
@@ -267,22 +267,22 @@ func (t *trial) configure(ctx context.Context) (string, error) {
 	t.replace, t.objectwise, t.rebalances = accepted.ReplaceColumns, accepted.Objectwise, accepted.Rebalances
 	for _, c := range t.replace {
 		if t.cfg.Table.Column(c) < 0 {
-			return "", fmt.Errorf("it wants to hear of updates of column %q, which the table does not have", c)
+			return "", fmt.Errorf("ReplaceColumns names column %q, which does not exist in the table", c)
 		}
 	}
 	var says []string
 	switch {
 	case t.reads == nil:
 	case len(t.reads) == 0:
-		says = append(says, "reads no column")
+		says = append(says, "reads no columns")
 	default:
 		says = append(says, "reads "+strings.Join(accepted.ReadColumns, ", "))
 	}
 	if len(t.replace) > 0 {
-		says = append(says, "asked again after an update of "+strings.Join(t.replace, ", "))
+		says = append(says, "relocates after an update of "+strings.Join(t.replace, ", "))
 	}
 	if t.rebalances {
-		says = append(says, "asked where busy groups are to live")
+		says = append(says, "rebalances placement groups")
 	}
 	return strings.Join(says, "; "), nil
 }

@@ -80,7 +80,7 @@ func TestRoomsPasses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		balanced := slices.ContainsFunc(report.Checks, func(k Check) bool { return strings.Contains(k.Detail, "groups moves") })
+		balanced := slices.ContainsFunc(report.Checks, func(k Check) bool { return strings.Contains(k.Detail, "moves among") })
 		if report.OK() != c.ok || balanced != c.ok {
 			var b strings.Builder
 			report.Print(&b)

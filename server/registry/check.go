@@ -15,18 +15,18 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// adoptionPatience is how long a program that Check has started waits for the catalog.
+// prestartedTimeout is how long a plugin started by Check keeps running while it waits for the catalog change.
 const adoptionPatience = 15 * time.Second
 
-// checked is a program that Check has started.
+// prestartedPlugin is a plugin process that Check started ahead of the catalog change.
 type checked struct {
 	policy    catalog.Policy
 	candidate *host.Candidate
 }
 
-// Check starts the program of a policy that is to be made or changed, beside the one
-// that runs, and has it accept the tables that are placed by it. It goes on running for
-// a while, for when the catalog says that it shall.
+// Check validates a policy that is about to be created or altered. It starts the new plugin, without stopping the
+// current one, and has it validate all tables that use the policy. The process keeps running for a while, so that
+// it can be reused once the catalog changes.
 func (r *Registry) Check(ctx context.Context, policy catalog.Policy) error {
 	if r.builtin[policy.Name] != nil {
 		return pgerror.New(pgerror.DuplicateObject, "placement policy %q is built in", policy.Name)
@@ -60,13 +60,13 @@ func (r *Registry) Check(ctx context.Context, policy catalog.Policy) error {
 			delete(r.checked, policy.Name)
 		}
 		r.mu.Unlock()
-		c.Close() // unless it was adopted
+		c.Close() // no-op if the process was put into service
 	})
 	return nil
 }
 
-// adopt returns the program that Check has started for a policy, once; nil where it
-// has not.
+// takePrestarted removes and returns the process that Check started for this policy definition, or nil if there is
+// none.
 func (r *Registry) adopt(policy catalog.Policy) *host.Candidate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,12 +78,12 @@ func (r *Registry) adopt(policy catalog.Policy) *host.Candidate {
 	return c.candidate
 }
 
-// sameProgram compares policies but for their versions.
+// sameDefinition reports whether two policies are equal, ignoring their catalog versions.
 func sameProgram(a, b catalog.Policy) bool {
 	return a.Name == b.Name && a.Program == b.Program && a.SHA256 == b.SHA256 && a.PlainText == b.PlainText && maps.Equal(a.Options, b.Options)
 }
 
-// acceptTables has a program check the options of all tables that its policy places.
+// validateTables has a candidate plugin validate the options of every table that uses the policy.
 func (r *Registry) acceptTables(ctx context.Context, policy catalog.Policy, c *host.Candidate) error {
 	snap := r.deps.Catalog.Catalog()
 	for _, t := range snap.Tables {
@@ -98,14 +98,14 @@ func (r *Registry) acceptTables(ctx context.Context, policy catalog.Policy, c *h
 			if optionError(err) != nil {
 				code = pgerror.InvalidParameterValue
 			}
-			return pgerror.New(code, "program %q does not accept table %q, which policy %q places", policy.Program, t.Name, policy.Name).
+			return pgerror.New(code, "plugin %q rejects table %q, which uses placement policy %q", policy.Program, t.Name, policy.Name).
 				WithDetail("%v", err)
 		}
 	}
 	return nil
 }
 
-// startError tells a client why a program was not started.
+// startError converts a plugin startup failure to an error for the client.
 func startError(policy catalog.Policy, err error) error {
 	code := pgerror.ObjectNotInPrerequisiteState
 	var refusal *host.Refusal
@@ -116,7 +116,7 @@ func startError(policy catalog.Policy, err error) error {
 		code = pgerror.UndefinedFile
 	}
 	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
-	e := pgerror.New(code, "program %q of placement policy %q cannot be started: %s", policy.Program, policy.Name, lines[0])
+	e := pgerror.New(code, "could not start plugin %q of placement policy %q: %s", policy.Program, policy.Name, lines[0])
 	if rest := slices.DeleteFunc(lines[1:], func(s string) bool { return strings.TrimSpace(s) == "" }); len(rest) > 0 {
 		e = e.WithDetail("%s", strings.Join(rest, "\n"))
 	}

@@ -1,28 +1,32 @@
-// Package registry is a node's registry of placement policies: those that are built
-// in, and those that are programs of their own, which it starts, watches and swaps as
-// the catalog says.
+// Package registry manages a node's placement policies. It calls the built-in policies directly, and it starts,
+// supervises and upgrades plugins to match the catalog.
 //
 //	r := registry.New(registry.Config{...}, registry.Dependencies{...})
-//	places, err := r.Place(ctx, request)   // planner/execute.Policies
+//	places, err := r.Place(ctx, request)                      // planner/execute.Policies
 //	placement, err := r.Placement(ctx, table, "geo", options) // planner/bind.Policies
 //	err = r.Close()
 //
-// The catalog says which programs there are (catalog.Snapshot.Policies); every node
-// follows it by itself. A program that cannot be started is tried again, with back-off;
-// where another one runs already, that one goes on meanwhile. Check starts a program
-// before the catalog is changed, and what it has started is used when the change comes.
+// # Plugins
 //
-// A policy's answer is outside input. Each is checked against the partitions that there
-// are, the table's rules and the partitions' limits. An object that the policy has no
-// good answer for is placed by the table's fall-back: its home, or, where that must not
-// have it, another partition by a hash of its key. Objects that exist stay where they
-// are then. The client is told, it is counted, and now and then logged. Nothing that a
-// program does costs a statement more than Config.CallTimeout for each thousands of
-// objects; while it is down, nothing at all. Small statements that come while calls are
-// under way are asked about together, and each gets its own answer.
+// The catalog lists the plugins (catalog.Snapshot.Policies), and every node follows it independently. A plugin that
+// fails to start is retried with backoff; if an older version is running, that version keeps serving. Check starts
+// a plugin before the catalog change commits, and the process is reused when the change arrives.
 //
-// A program is told only the columns that it has named. What it has answered is given again
-// without a call, if it claims that its answers follow from what it is told of an object
-// (placement.Objectwise), until what it is told of partitions changes. Both hold for the
-// program that has said so, and not for the next one of the policy.
+// # Validation and fallback
+//
+// A policy's response is untrusted input. Each placement is checked against the existing partitions, the table's
+// rules and the partitions' limits. Without a valid placement, an existing object stays in place and a new object
+// is placed by the table's fallback. The fallback chooses the object's home partition or, if that is not allowed,
+// another partition by a hash of the key. The client gets a warning, and the event is counted and logged at a
+// limited rate.
+//
+// A plugin can delay a statement by at most Config.CallTimeout per few thousand objects, and not at all while it is
+// down.
+//
+// # Batching and caching
+//
+// Small requests that arrive while a call is in flight are combined into one call. A plugin receives only the
+// columns that it declared. If it implements placement.Objectwise, its placements are cached until the partition
+// information changes. The declared columns and the cache apply to one plugin process and are discarded after a
+// restart or upgrade.
 package registry

@@ -13,19 +13,21 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// near is a group that objects of a table have to do with, as their policy says (placement.Near).
+// relatedGroup is a placement.Near with its column names resolved to indexes. It describes how to find the
+// placement group that a row refers to.
 type near struct {
 	group   string
 	columns []int
 }
 
-// maxNear bounds the groups that a policy may name for an object.
+// maxRelatedGroups limits the number of related placement groups that a policy may request per object.
 const maxNear = 8
 
-// nearOf checks what a policy says of groups that objects of a table have to do with. They may be made later.
+// resolveRelatedGroups validates a policy's placement.Near declarations for a table. A group name that does not
+// exist is accepted, because it may be created later.
 func nearOf(snap *catalog.Snapshot, t *catalog.Table, said []placement.Near) ([]near, error) {
 	if len(said) > maxNear {
-		return nil, fmt.Errorf("it wants to know of %d groups for each object; %d are allowed", len(said), maxNear)
+		return nil, fmt.Errorf("policy requests %d related groups per object, but at most %d are allowed", len(said), maxNear)
 	}
 	var out []near
 	for _, s := range said {
@@ -35,14 +37,14 @@ func nearOf(snap *catalog.Snapshot, t *catalog.Table, said []placement.Near) ([]
 			return nil, err
 		}
 		if g := groupsNamed(snap, t, s.Group); g != nil && !n.fits(t, g) {
-			return nil, fmt.Errorf("it looks for groups %q by columns of other types, or of another number", host.Clip(s.Group, 100))
+			return nil, fmt.Errorf("columns for related group %q do not match its key in number or type", host.Clip(s.Group, 100))
 		}
 		out = append(out, n)
 	}
 	return out, nil
 }
 
-// groupsNamed finds groups in the schema of a table; nil where there are none of that name.
+// groupsNamed returns the descriptor for the named placement groups in t's schema, or nil if there is none.
 func groupsNamed(snap *catalog.Snapshot, t *catalog.Table, name string) *catalog.Table {
 	for _, g := range snap.Groups {
 		if g.Schema == t.Schema && g.Placement.Group.Name == name {
@@ -52,14 +54,14 @@ func groupsNamed(snap *catalog.Snapshot, t *catalog.Table, name string) *catalog
 	return nil
 }
 
-// fits reports whether the columns of a table can be the key of groups.
+// matchesKey reports whether n's columns in t have the same types as the placement group key.
 func (n *near) fits(t, groups *catalog.Table) bool {
 	types := groups.KeyTypes()[:groups.Placement.Group.Columns]
 	return slices.EqualFunc(n.columns, types, func(c int, want datum.Type) bool { return t.Columns[c].Type.OID == want.OID })
 }
 
-// findNear finds out where the groups live that the objects have to do with. What cannot be found out is 0, as
-// a group that does not exist.
+// locateRelatedGroups looks up the partitions of each row's related placement groups and stores them in c.near. A
+// failed lookup yields partition 0, the same as a group that does not exist.
 func (c *choosing) findNear(ctx context.Context, wanted []near) {
 	if len(wanted) == 0 || c.r.deps.Where == nil {
 		return
@@ -98,7 +100,7 @@ func (c *choosing) findNear(ctx context.Context, wanted []near) {
 	}
 }
 
-// withNear adds to the objects of the request what findNear has found.
+// attachRelatedGroups copies the results of locateRelatedGroups into the objects' Near fields.
 func (c *choosing) withNear(objects []placement.Object) []placement.Object {
 	if c.near == nil {
 		return objects

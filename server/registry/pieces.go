@@ -10,20 +10,24 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Policies are told values as texts, which can be far longer than the values: a character(1000000) is filled up. So the texts
-// are made for some rows at a time, and their memory is taken first.
+// Policies receive column values as text, which can be far larger than the stored values; for example,
+// character(1000000) is padded with spaces. Rows are therefore converted in chunks, and the memory is reserved
+// first.
 const (
-	// maxToldBytes bounds what a policy is told of one object.
+	// maxObjectTextBytes limits the size of the text that is sent to a policy for one object.
 	maxToldBytes = 64 << 20
-	// valueBytes is what a value takes beside its text.
+	// valueOverheadBytes is the memory that a value needs in addition to its text.
 	valueBytes = 24
-	// toldCopies are made of a text: itself, and its message, which grows.
+	// textCopies is how many times a text's size is reserved: for the text itself and for the growing message
+	// buffer.
 	toldCopies = 3
-	// asideBytes of texts take some milliseconds to make.
+	// backgroundEncodeBytes is the amount of text from which the conversion takes milliseconds. It then runs on a
+	// separate goroutine, so that the statement can still be cancelled.
 	asideBytes = 256 << 10
 )
 
-// toldBytes is about what it takes to tell some columns (nil: all) of row i.
+// estimateTextBytes estimates the memory needed to send the given columns of row i to a policy. nil means all
+// columns.
 func toldBytes(r *execute.PlaceRequest, i int, columns []int) (bytes int) {
 	add := func(c int) {
 		if row := r.Rows[i]; c < len(row) && !row[c].IsNull() {
@@ -41,7 +45,8 @@ func toldBytes(r *execute.PlaceRequest, i int, columns []int) (bytes int) {
 	return bytes + valueBytes*len(r.Table.Columns)
 }
 
-// askInPieces is ask, for rows of about callBytes at a time.
+// callInChunks splits the request into chunks of about maxCallBytes and runs callPolicy on each. It stops at the
+// first error and returns the placements obtained so far.
 func (c *choosing) askInPieces(ctx context.Context, replace bool) (all []placement.Placement, err error) {
 	whole := c.request
 	if len(whole.Rows) == 1 {
@@ -72,14 +77,15 @@ func (c *choosing) askInPieces(ctx context.Context, replace bool) (all []placeme
 	return all, err
 }
 
-// describe is describeObjects within the bounds.
+// encodeObjects calls describeObjects after checking the size limit and reserving the memory. It records a failure
+// in c.fatalErr.
 func (c *choosing) describe(ctx context.Context, columns, at []int) ([]placement.Object, error) {
 	r, bytes := c.request, len(c.request.Hint)
 	for i := range r.Rows {
 		bytes += toldBytes(r, i, columns)
 	}
 	if bytes > maxToldBytes {
-		c.refused = pgerror.New(pgerror.ProgramLimitExceeded, "a row is too long for placement policy %q: it would be told %d bytes, and can be told %d",
+		c.refused = pgerror.New(pgerror.ProgramLimitExceeded, "row is too large for placement policy %q: its text form is %d bytes, and the limit is %d",
 			r.Table.Placement.Policy, bytes, maxToldBytes)
 	} else if c.refused = r.Memory.Add(ctx, toldCopies*int64(bytes)); c.refused == nil {
 		c.held += toldCopies * int64(bytes)
@@ -94,8 +100,8 @@ func (c *choosing) describe(ctx context.Context, columns, at []int) ([]placement
 	return turns.Aside(ctx, func() ([]placement.Object, error) { return describeObjects(&own, columns, at), nil })
 }
 
-// release gives back what describe has taken.
+// releaseMemory releases the memory that encodeObjects reserved.
 func (c *choosing) release(ctx context.Context) {
-	_ = c.request.Memory.Add(ctx, -c.held) // what is given back is not refused
+	_ = c.request.Memory.Add(ctx, -c.held) // releasing memory cannot fail
 	c.held = 0
 }

@@ -17,23 +17,23 @@ import (
 )
 
 const (
-	// callObjects and callBytes bound what a program is asked in one call; what is more is
-	// asked in several.
+	// maxCallObjects and maxCallBytes limit the size of one plugin call. Larger requests are split into several
+	// calls.
 	callObjects = 4096
 	callBytes   = 4 << 20
 )
 
-// errWrong is the reason of an answer that does not fit the question.
-var errWrong = errors.New("its answer does not fit the question")
+// errPlacementCount means that a built-in policy did not return one placement per object.
+var errWrong = errors.New("policy returned the wrong number of placements")
 
-// Place has a table's policy choose partitions for objects. Where it does not answer,
-// or not rightly, the table's fall-back places those that are new, and the others stay.
+// Place has the table's policy choose partitions for objects. If the policy fails or makes an invalid choice, the
+// table's fallback places new objects, and existing objects stay in place.
 func (r *Registry) Place(ctx context.Context, request execute.PlaceRequest) (execute.Places, error) {
 	return r.choose(ctx, &request, false)
 }
 
-// Replace has a table's policy say where objects are to live that have changed. Where
-// it does not answer, or not rightly, they stay.
+// Replace has the table's policy choose partitions for updated objects. If the policy fails or makes an invalid
+// choice, the objects stay in place.
 func (r *Registry) Replace(ctx context.Context, request execute.PlaceRequest) (execute.Places, error) {
 	if !r.replaces(request.Table) {
 		return execute.Places{Partitions: request.Current, Policy: request.Table.Placement.Policy}, nil
@@ -41,23 +41,23 @@ func (r *Registry) Replace(ctx context.Context, request execute.PlaceRequest) (e
 	return r.choose(ctx, &request, true)
 }
 
-// choosing is one request on its way.
+// placementRun holds the state of one Place or Replace request while it is processed.
 type choosing struct {
 	r       *Registry
 	request *execute.PlaceRequest
 	view    *view
-	tally   *tally // of the policy; nil where this node does not know it
+	tally   *tally // the policy's statistics; nil if this node does not know the policy
 	version string
-	near    [][]object.PartitionID // where groups live that the policy wants to know of, for each object
-	held    int64                  // of request.Memory
-	refused error                  // that the objects cannot be told: the statement fails with it
+	near    [][]object.PartitionID // partitions of the related groups, indexed by group and then by row
+	held    int64                  // bytes reserved from request.Memory
+	refused error                  // set if the rows could not be encoded; fails the statement
 
 	out    execute.Places
-	wrong  bool   // that an answer was no partition
-	silent bool   // there was no answer for some objects: an error of the policy says why
-	why    string // that the policy's answer was not used, of the first object
-	fell   int    // objects that the fall-back has placed
-	stayed int    // objects that stay because the policy's answer was not used
+	wrong  bool   // the policy chose a partition that does not exist
+	silent bool   // the policy call failed for at least one object
+	why    string // the first reason why a placement was not used
+	fell   int    // number of new objects that the fallback placed
+	stayed int    // number of existing objects left in place after a policy failure
 }
 
 func (r *Registry) choose(ctx context.Context, request *execute.PlaceRequest, replace bool) (execute.Places, error) {
@@ -88,8 +88,8 @@ func (r *Registry) choose(ctx context.Context, request *execute.PlaceRequest, re
 	return c.out, nil
 }
 
-// ask asks the policy. Where it answers for fewer objects than there are, which are the
-// first, the error says why.
+// callPolicy calls the table's policy for the rows of c.request. On error it may still return placements for a
+// prefix of the rows.
 func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement, error) {
 	t := c.request.Table
 	d, err := c.r.describe(t)
@@ -109,13 +109,13 @@ func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement
 	}
 	p := c.r.program(t.Placement.Policy)
 	if p == nil {
-		return nil, errors.New("this node does not know it yet")
+		return nil, errors.New("policy is not yet known on this node")
 	}
 	c.tally = &p.tally
 	plugin, err := p.now(ctx)
 	if plugin == nil {
 		c.count(1, 1)
-		return nil, fmt.Errorf("it does not run on this node: %w", err)
+		return nil, fmt.Errorf("plugin is not running on this node: %w", err)
 	}
 	about := question{Question: host.Question{Options: t.Placement.Options, Batch: &batch, Replace: replace}, ask: plugin.Ask, of: d}
 	a := c.r.said(t, plugin)
@@ -130,7 +130,7 @@ func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement
 		} else {
 			all, err = c.askProgram(ctx, p, &about, nil)
 		}
-		if !errors.Is(err, host.ErrAnother) { // which may read other columns
+		if !errors.Is(err, host.ErrAnother) { // a new process may read other columns: retry with all
 			return all, err
 		}
 		about.Columns, about.To = nil, 0
@@ -138,7 +138,8 @@ func (c *choosing) ask(ctx context.Context, replace bool) ([]placement.Placement
 	return c.askProgram(ctx, p, &about, nil)
 }
 
-// askProgram asks a program about the objects at some indexes (nil: all), in as many questions as it takes.
+// callPlugin sends the rows at the given indexes (all rows if at is nil) to the plugin, in as many calls as the
+// size limits require.
 func (c *choosing) askProgram(ctx context.Context, p *program, about *question, at []int) ([]placement.Placement, error) {
 	objects, err := c.describe(ctx, about.Columns, at)
 	if err != nil {
@@ -153,7 +154,7 @@ func (c *choosing) askProgram(ctx context.Context, p *program, about *question, 
 			q.Batch = &batch
 			answer, err := p.together.do(ctx, &q)
 			if q.Replace && errors.Is(err, host.ErrUnimplemented) {
-				return make([]placement.Placement, len(part)), nil // 0: they stay
+				return make([]placement.Placement, len(part)), nil // partition 0 leaves the objects in place
 			}
 			if err == nil {
 				c.version = answer.Version
@@ -168,13 +169,13 @@ func (c *choosing) askProgram(ctx context.Context, p *program, about *question, 
 	return all, nil
 }
 
-// askBuiltin asks a policy that is built in.
+// callBuiltin calls Place or Replace on a built-in policy.
 func askBuiltin(ctx context.Context, policy placement.Policy, b *placement.Batch, replace bool) ([]placement.Placement, error) {
 	ask := policy.Place
 	if replace {
 		replacer, ok := policy.(placement.Replacer)
 		if !ok {
-			return make([]placement.Placement, len(b.Objects)), nil // 0: they stay
+			return make([]placement.Placement, len(b.Objects)), nil // partition 0 leaves the objects in place
 		}
 		ask = replacer.Replace
 	}
@@ -183,12 +184,12 @@ func askBuiltin(ctx context.Context, policy placement.Policy, b *placement.Batch
 		err = errWrong
 	}
 	for i := range answers {
-		answers[i].Reason = host.Clip(answers[i].Reason, host.MaxReason) // the host does it for programs
+		answers[i].Reason = host.Clip(answers[i].Reason, host.MaxReason) // package host does the same for plugins
 	}
 	return answers, err
 }
 
-// parts divides objects into what is asked in one call.
+// splitIntoCalls splits objects into slices that each fit in one call.
 func parts(objects []placement.Object) [][]placement.Object {
 	var out [][]placement.Object
 	first, bytes := 0, 0
@@ -203,10 +204,10 @@ func parts(objects []placement.Object) [][]placement.Object {
 	return append(out, objects[first:])
 }
 
-// call makes one call of a policy, within its deadline, and counts it.
+// timedCall makes one policy call with a deadline and records it in the statistics.
 func (c *choosing) call(ctx context.Context, f func(context.Context) ([]placement.Placement, error)) ([]placement.Placement, error) {
-	// The host keeps the deadline of a program's call, and counts it against the program
-	// where that is missed. This one is for what waits for calls of others.
+	// The host enforces the deadline of the plugin call itself, and counts a timeout against the plugin. This
+	// slightly longer deadline covers requests that are queued in the batcher.
 	limit := c.r.cfg.CallTimeout
 	limited, cancel := context.WithTimeout(ctx, limit+limit/4)
 	defer cancel()
@@ -214,10 +215,10 @@ func (c *choosing) call(ctx context.Context, f func(context.Context) ([]placemen
 	answers, err := f(limited)
 	took := time.Since(began)
 	if errors.Is(err, host.ErrAnother) {
-		return nil, err // nobody was asked
+		return nil, err // no call was made
 	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fmt.Errorf("the policy did not answer within %s", limit)
+		err = fmt.Errorf("plugin did not respond within %s", limit)
 	}
 	failed := 0
 	if err != nil && ctx.Err() == nil {
@@ -235,7 +236,7 @@ func (c *choosing) count(calls, failed int) {
 	}
 }
 
-// take takes the policy's answer for an object, if it holds.
+// applyPlacement uses the policy's placement for row i if it is valid, and applies the fallback otherwise.
 func (c *choosing) take(i int, answer placement.Placement) error {
 	to, current := object.PartitionID(answer.Partition), c.current(i)
 	switch {
@@ -244,16 +245,17 @@ func (c *choosing) take(i int, answer placement.Placement) error {
 		return nil
 	case to == 0 || c.view.snap.Partition(to) == nil:
 		c.wrong = true
-		return c.without(i, fmt.Sprintf("it chose partition %d, which does not exist", to))
+		return c.without(i, fmt.Sprintf("policy chose partition %d, which does not exist", to))
 	}
 	if why, ok := c.view.allows(to, c.bytes(i)); !ok {
-		return c.without(i, fmt.Sprintf("it chose partition %d, but %s", to, why))
+		return c.without(i, fmt.Sprintf("policy chose partition %d, but %s", to, why))
 	}
 	c.out.Partitions[i], c.out.Reasons[i] = to, answer.Reason
 	return nil
 }
 
-// without places an object without the policy.
+// applyFallback handles a row that has no valid placement. An existing object stays in place, and a new one is
+// placed by the table's fallback.
 func (c *choosing) without(i int, why string) error {
 	if c.why == "" {
 		c.why = why
@@ -280,7 +282,7 @@ func (c *choosing) current(i int) object.PartitionID {
 	return c.request.Current[i]
 }
 
-// bytes is what an object takes; 0 where it is new.
+// bytes returns the size of row i, or 0 if the row is new.
 func (c *choosing) bytes(i int) int64 {
 	if c.request.Bytes == nil {
 		return 0
@@ -288,7 +290,8 @@ func (c *choosing) bytes(i int) int64 {
 	return c.request.Bytes[i]
 }
 
-// finish says who chose, and what the client and the log are to hear.
+// finish records which policy made the decision. If any placement was not used, it also sets the client's warning,
+// updates the statistics and logs the failure.
 func (c *choosing) finish() {
 	c.out.Version = c.version
 	if c.wrong {
@@ -301,9 +304,9 @@ func (c *choosing) finish() {
 	if c.why == "" {
 		return
 	}
-	what := fmt.Sprintf("%d of %d objects were placed by the fall-back %q", c.fell, total, fallback(c.request.Table))
+	what := fmt.Sprintf("%d of %d objects were placed by fallback policy %q", c.fell, total, fallback(c.request.Table))
 	if c.fell == 0 {
-		what = fmt.Sprintf("%d of %d objects stay where they are", c.stayed, total)
+		what = fmt.Sprintf("%d of %d objects were not moved", c.stayed, total)
 	}
 	c.out.Notice = fmt.Sprintf("placement policy %q was not followed: %s; %s", policy, c.why, what)
 	if c.request.DryRun {
@@ -316,7 +319,7 @@ func (c *choosing) finish() {
 	c.tally.fallBacks.Add(int64(c.fell))
 	c.tally.complain(time.Now(), c.silent, c.why)
 	if since, ok := c.tally.mayLog(time.Now(), c.fell+c.stayed); ok {
-		c.r.log.Warn("a placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", c.why, "objects", since)
+		c.r.log.Warn("placement policy was not followed", "policy", policy, "table", c.request.Table.Name, "reason", c.why, "objects", since)
 	}
 }
 
@@ -327,7 +330,7 @@ func builtinVersion(r *Registry, name string) string {
 	return ""
 }
 
-// fallback is the policy that places objects when the table's own does not.
+// fallback returns the name of the policy that places a table's objects if its own policy fails.
 func fallback(t *catalog.Table) string {
 	if t.Rules.Fallback != "" {
 		return t.Rules.Fallback
@@ -335,8 +338,7 @@ func fallback(t *catalog.Table) string {
 	return "hash"
 }
 
-// Allowed reports whether a partition may get objects of a table that take about so
-// many bytes.
+// Allowed returns an error unless partition p may receive objects of table t with the given approximate size.
 func (r *Registry) Allowed(t *catalog.Table, p object.PartitionID, bytes int64) error {
 	v := r.view(&execute.PlaceRequest{Table: t})
 	if why, ok := v.allows(p, bytes); !ok {
@@ -346,5 +348,5 @@ func (r *Registry) Allowed(t *catalog.Table, p object.PartitionID, bytes int64) 
 	return nil
 }
 
-// sentence makes a sentence of a clause.
+// sentence capitalizes s and appends a period.
 func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] + "." }

@@ -29,7 +29,7 @@ func TestAnswersAreChecked(t *testing.T) {
 		notice string
 	}{
 		"good":    {want: 2},
-		"short":   {hint: "short", want: 1, fell: 2, errors: 1, notice: "does not fit"},
+		"short":   {hint: "short", want: 1, fell: 2, errors: 1, notice: "wrong number of placements"},
 		"error":   {hint: "error", want: 1, fell: 2, errors: 1, notice: "not today"},
 		"unknown": {hint: "unknown", want: 1, fell: 1, errors: 1, notice: "partition 99, which does not exist"},
 		"none":    {hint: "none", want: 1, fell: 1, errors: 1, notice: "partition 0, which does not exist"},
@@ -80,7 +80,7 @@ func TestStatusTellsTheLastComplaints(t *testing.T) {
 		}
 	}
 	got := f.status("local").Error
-	for _, want := range []string{"last refusal: ", "not today", "last wrong answer: it chose partition 99"} {
+	for _, want := range []string{"last failed call: ", "not today", "last invalid placement: policy chose partition 99"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q does not say %q", got, want)
 		}

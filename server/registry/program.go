@@ -15,7 +15,8 @@ import (
 	"github.com/ssmr/ssmr/plugins/host"
 )
 
-// program is a policy that is a program of its own, as this node has it.
+// managedPlugin is this node's state for a placement policy that is implemented by a plugin. It keeps the running
+// plugin in line with the catalog.
 type program struct {
 	r    *Registry
 	name string
@@ -23,18 +24,18 @@ type program struct {
 	together together
 	memory   memory
 
-	wake    chan struct{} // wanted has changed
-	needed  chan struct{} // closed when somebody asks
+	wake    chan struct{} // signals that wanted has changed
+	needed  chan struct{} // closed on first use of the plugin
 	need    sync.Once
 	dropped chan struct{}
 	ending  sync.Once
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	wanted  catalog.Policy
-	plugin  *host.Plugin   // nil until it could be started
-	running catalog.Policy // what plugin runs
-	err     error          // why wanted does not run
-	tried   chan struct{}  // closed when wanted was tried
+	plugin  *host.Plugin   // nil until the first successful start
+	running catalog.Policy // the definition that plugin was started from
+	err     error          // the error from the last attempt to start wanted
+	tried   chan struct{}  // closed after the first attempt to start wanted
 }
 
 func newProgram(r *Registry, policy catalog.Policy) *program {
@@ -44,7 +45,7 @@ func newProgram(r *Registry, policy catalog.Policy) *program {
 	}
 }
 
-// want says what the catalog says.
+// setWanted records a newer catalog definition of the policy and wakes reconcileLoop. It ignores older definitions.
 func (p *program) want(policy catalog.Policy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +64,7 @@ func (p *program) want(policy catalog.Policy) {
 	}
 }
 
-// version is that of the catalog.
+// version returns the catalog version of the wanted definition.
 func (p *program) version() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,7 +73,8 @@ func (p *program) version() uint64 {
 
 func (p *program) drop() { p.ending.Do(func() { close(p.dropped) }) }
 
-// keep has what is wanted run, until it is dropped or the registry is closed.
+// reconcileLoop keeps the wanted definition running, retrying with backoff, until the policy is dropped or the
+// registry is closed.
 func (p *program) keep() {
 	defer func() {
 		p.mu.Lock()
@@ -109,7 +111,7 @@ func (p *program) keep() {
 	}
 }
 
-// attempt starts what is wanted, and puts it in the place of what runs.
+// reconcile makes one attempt to start the wanted definition and switch to it, unless it is already running.
 func (p *program) attempt() error {
 	p.mu.Lock()
 	wanted, plugin, running, before := p.wanted, p.plugin, p.running, p.err
@@ -126,7 +128,7 @@ func (p *program) attempt() error {
 		err = plugin.Adopt(c)
 	}
 	if err != nil && !errors.Is(err, host.ErrClosed) && (before == nil || before.Error() != err.Error()) {
-		p.r.log.Warn("a placement policy cannot be started on this node; it is tried again",
+		p.r.log.Warn("could not start placement policy on this node; retrying",
 			"policy", p.name, "program", wanted.Program, "error", err)
 	}
 	p.mu.Lock()
@@ -146,8 +148,8 @@ func (p *program) attempt() error {
 	return err
 }
 
-// ready returns the plugin when what is wanted was tried. The error says why it does
-// not run; where another one runs, the plugin is not nil.
+// awaitReady waits for the first attempt to start the wanted definition. If that failed, it returns the error
+// together with the previous plugin, which is nil if none is running.
 func (p *program) ready(ctx context.Context) (*host.Plugin, error) {
 	p.need.Do(func() { close(p.needed) })
 	p.mu.Lock()
@@ -162,12 +164,12 @@ func (p *program) ready(ctx context.Context) (*host.Plugin, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.plugin == nil && p.err == nil {
-		return nil, errors.New("it is being started")
+		return nil, errors.New("plugin is starting")
 	}
 	return p.plugin, p.err
 }
 
-// now returns what can be asked at once.
+// current returns the running plugin, or an error if there is none. It waits only if the plugin is started lazily.
 func (p *program) now(ctx context.Context) (*host.Plugin, error) {
 	p.mu.Lock()
 	plugin, err := p.plugin, p.err
@@ -175,26 +177,26 @@ func (p *program) now(ctx context.Context) (*host.Plugin, error) {
 	switch {
 	case plugin != nil:
 		return plugin, nil
-	case err == nil && p.r.cfg.OnUse: // the first to ask waits as long as for an answer
+	case err == nil && p.r.cfg.OnUse: // lazy start: wait for up to one call timeout
 		ctx, cancel := context.WithTimeout(ctx, p.r.cfg.CallTimeout)
 		defer cancel()
 		if plugin, err = p.ready(ctx); plugin != nil {
 			return plugin, nil
 		}
 	case err == nil:
-		err = errors.New("it is being started")
+		err = errors.New("plugin is starting")
 	}
 	return nil, err
 }
 
-// runs reports whether there is something to ask, also while it is being started again.
+// hasStarted reports whether the plugin has ever started successfully. It stays true during a restart.
 func (p *program) runs() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.plugin != nil
 }
 
-// candidate returns the program of a policy, started: by Check, or now.
+// startCandidate returns the process that Check started for the policy, or starts a new one.
 func (r *Registry) candidate(policy catalog.Policy) (*host.Candidate, error) {
 	if c := r.adopt(policy); c != nil {
 		return c, nil
@@ -206,17 +208,16 @@ func (r *Registry) candidate(policy catalog.Policy) (*host.Candidate, error) {
 	return r.deps.Host.Try(r.ctx, spec)
 }
 
-// noFolder is the error of a folder of plugins that is not there: fs.ErrNotExist.
+// missingDirError reports that the plugin directory does not exist. It wraps fs.ErrNotExist.
 type noFolder struct{ dir string }
 
 func (e *noFolder) Error() string {
-	return fmt.Sprintf("there is no folder of plugins %s on this node (key \"plugins.dir\")", e.dir)
+	return fmt.Sprintf("plugin directory %s does not exist on this node (key \"plugins.dir\")", e.dir)
 }
 
 func (*noFolder) Unwrap() error { return fs.ErrNotExist }
 
-// spec says what to start: what the catalog says, and what this node's configuration
-// adds.
+// spec merges the policy's catalog definition with this node's configuration into a host.Spec.
 func (r *Registry) spec(policy catalog.Policy) (host.Spec, error) {
 	spec := host.Spec{
 		Name: policy.Name, Program: policy.Program, SHA256: policy.SHA256, PlainText: policy.PlainText,
@@ -228,7 +229,7 @@ func (r *Registry) spec(policy catalog.Policy) (host.Spec, error) {
 	maps.Copy(spec.Options, policy.Options)
 	if pin := r.cfg.SHA256[policy.Program]; pin != "" {
 		if spec.SHA256 != "" && !strings.EqualFold(spec.SHA256, pin) {
-			return spec, fmt.Errorf("the policy wants %s to have the SHA-256 %s, the configuration of this node (key \"plugins.sha256\") wants %s",
+			return spec, fmt.Errorf("policy requires %s to have SHA-256 checksum %s, but this node's configuration (key \"plugins.sha256\") requires %s",
 				policy.Program, spec.SHA256, pin)
 		}
 		spec.SHA256 = pin

@@ -30,7 +30,7 @@ func TestFollowsCatalog(t *testing.T) {
 		}
 		return places
 	}
-	if p := place(); p.Policy != "hash" || !strings.Contains(p.Notice, "does not know") {
+	if p := place(); p.Policy != "hash" || !strings.Contains(p.Notice, "not yet known") {
 		t.Errorf("before there is a program: %+v", p)
 	}
 	f.catalog.policies(catalog.Policy{Name: "remote", Program: f.program("1")})
@@ -50,7 +50,7 @@ func TestFollowsCatalog(t *testing.T) {
 	}
 
 	f.catalog.policies(catalog.Policy{Name: "remote", Program: "policy-2"})
-	until(t, "the program is missed", func() bool { return strings.Contains(f.status("remote").Error, "there is no program") })
+	until(t, "the program is missed", func() bool { return strings.Contains(f.status("remote").Error, "does not exist in") })
 	f.program("2") // it arrives on this node
 	until(t, "version 2 is ready", func() bool { return f.status("remote").Version == "2" })
 	if p := place(); p.Version != "2" || p.Notice != "" {
@@ -110,12 +110,12 @@ func TestCheck(t *testing.T) {
 		code   string
 		want   string
 	}{
-		{three, "22023", "does not accept table"},
-		{catalog.Policy{Name: "remote", Program: "policy-none"}, "58P01", "there is no program"},
+		{three, "22023", "rejects table"},
+		{catalog.Policy{Name: "remote", Program: "policy-none"}, "58P01", "does not exist in"},
 		{catalog.Policy{Name: "remote", Program: "../x"}, "55000", "is not the name of a file"},
-		{catalog.Policy{Name: "remote", Program: "policy-ends"}, "55000", "cannot be started"},
-		{catalog.Policy{Name: "remote", Program: "policy-1", SHA256: strings.Repeat("1", 64)}, "55000", "has the SHA-256"},
-		{catalog.Policy{Name: "remote", Program: "policy-pinned"}, "55000", "has the SHA-256"},
+		{catalog.Policy{Name: "remote", Program: "policy-ends"}, "55000", "could not start plugin"},
+		{catalog.Policy{Name: "remote", Program: "policy-1", SHA256: strings.Repeat("1", 64)}, "55000", "has SHA-256 checksum"},
+		{catalog.Policy{Name: "remote", Program: "policy-pinned"}, "55000", "has SHA-256 checksum"},
 		{catalog.Policy{Name: "remote", Program: "policy-pinned", SHA256: strings.Repeat("1", 64)}, "55000", "plugins.sha256"},
 		{catalog.Policy{Name: "remote", Program: "policy-1", Options: map[string]string{"bad": "x"}}, "22023", `"bad" cannot be "x"`},
 		{catalog.Policy{Name: "hash", Program: "policy-1"}, "42710", "built in"},
@@ -169,7 +169,7 @@ func TestPlacement(t *testing.T) {
 		t.Errorf("a table without the column that the policy wants to hear of: %v", err)
 	}
 	f.catalog.policies(catalog.Policy{Name: "remote", Program: "policy-1"}, catalog.Policy{Name: "second", Program: "policy-none"})
-	if _, err := f.Placement(ctx, table("", nil), "second", nil); pgerror.As(err) == nil || pgerror.As(err).Code != "55000" || !strings.Contains(pgerror.As(err).Detail, "there is no program") {
+	if _, err := f.Placement(ctx, table("", nil), "second", nil); pgerror.As(err) == nil || pgerror.As(err).Code != "55000" || !strings.Contains(pgerror.As(err).Detail, "does not exist in") {
 		t.Errorf("a policy that does not run: %v", err)
 	}
 	if f.Fallback(table("", nil), "hash") != nil || f.Fallback(table("", nil), "remote") == nil || f.Fallback(table("", nil), "least_loaded") == nil {

@@ -111,7 +111,7 @@ func TestReadsNoSuchColumn(t *testing.T) {
 	f.AwaitPrograms(context.Background())
 	_, err := f.Placement(t.Context(), table("remote", nil), "remote", nil)
 	var told *pgerror.Error
-	if !errors.As(err, &told) || !strings.Contains(told.Detail, `it reads column "colour"`) {
+	if !errors.As(err, &told) || !strings.Contains(told.Detail, `policy reads column "colour"`) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// maxRebalanced bounds the groups that a policy may move by one answer.
+// maxRebalanceMoves limits the number of moves that are taken from one Rebalance response.
 const maxRebalanced = 64
 
-// GroupMove is a group that a policy wants elsewhere.
+// PlacementGroupMove is a move of a placement group that a policy has requested.
 type GroupMove struct {
 	Group  object.ID
 	To     object.PartitionID
@@ -22,7 +22,7 @@ type GroupMove struct {
 	Origin catalog.Origin
 }
 
-// Rebalances reports whether a table's policy wants to be asked where busy groups are to live.
+// Rebalances reports whether the table's policy rebalances placement groups.
 func (r *Registry) Rebalances(t *catalog.Table) bool {
 	if !t.Placement.Program || !t.Grouped() {
 		return false
@@ -34,8 +34,8 @@ func (r *Registry) Rebalances(t *catalog.Table) bool {
 	return a != nil && a.version == t.Version && a.rebalances
 }
 
-// Rebalance asks the policy of a table which of its groups, the busiest first, are to live elsewhere. What it answers
-// has been checked as that of Place is; nothing has been moved.
+// Rebalance asks the table's policy which of the given placement groups to move. groups must be sorted busiest
+// first. The returned moves are validated like the results of Place; the caller executes them.
 func (r *Registry) Rebalance(ctx context.Context, t *catalog.Table, groups []status.Group) ([]GroupMove, error) {
 	p := r.program(t.Placement.Policy)
 	if p == nil {

@@ -17,84 +17,82 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// Config of a Registry.
+// Config configures a Registry.
 type Config struct {
-	// Dir is the folder of programs, for messages.
+	// Dir is the plugin directory. The registry uses it only for error messages.
 	Dir string
-	// OnUse has a program started when it is asked first.
+	// LazyStart delays starting a plugin until it is first used.
 	OnUse bool
-	// CallTimeout bounds the calls of policies; StartTimeout how long a statement that
-	// makes a table waits for a program. Required.
+	// CallTimeout is the deadline of a policy call. StartTimeout limits how long CREATE TABLE waits for a plugin to
+	// start. Both are required.
 	CallTimeout, StartTimeout time.Duration
-	// SHA256 are checksums that programs must have, by their names.
+	// SHA256 holds the required checksums of plugin executables, by file name.
 	SHA256 map[string]string
-	// Options are policies' own options, by their names; those of the catalog go before
-	// them.
+	// Options holds policy-wide options, by policy name. Options in the catalog take precedence.
 	Options map[string]map[string]string
-	// Backoff is the first pause before a program that could not be started is tried
-	// again. Default: 200 ms.
+	// Backoff is the initial delay before retrying a plugin that failed to start. Default: 200 ms.
 	Backoff time.Duration
-	Logger  *slog.Logger // nil: discarded
+	Logger  *slog.Logger // nil discards log output
 }
 
-// Dependencies are what a Registry calls.
+// Dependencies holds the components that a Registry uses.
 type Dependencies struct {
 	BuiltIn []placement.Policy
-	Host    *host.Host // the registry closes it
+	Host    *host.Host // closed by Registry.Close
 	Catalog Catalog
-	// Load tells what all partitions hold, as they last reported it; not their labels. It
-	// may leave partitions out. What it returns is not changed.
+	// PartitionStats returns the size and traffic that the partitions last reported, without their labels. It may
+	// omit partitions. The returned slice must never be modified afterwards.
 	Load func() []placement.Partition
-	// Where tells in which partitions groups live; 0: there is no such group. nil: nobody knows.
+	// LocateGroups returns the partition of each placement group, or 0 for a group that does not exist. If it is
+	// nil, policies get no locations of related groups.
 	Where func(ctx context.Context, groups []object.ID) ([]object.PartitionID, error)
 }
 
 // Catalog is the node's copy of the oracle's catalog.
 type Catalog interface {
 	Catalog() *catalog.Snapshot
-	// Changed returns a channel that is closed when the next snapshot comes.
+	// Changed returns a channel that is closed when a newer snapshot is available.
 	Changed() <-chan struct{}
 	Refresh(ctx context.Context) error
 }
 
 const (
 	maxBackoff = 5 * time.Second
-	// refreshTimeout bounds how long a policy is looked for that this node does not know.
+	// refreshTimeout limits the catalog refresh that is made to look for an unknown policy.
 	refreshTimeout = 2 * time.Second
-	// maxTables bounds the tables that something is kept of.
+	// maxTables limits the size of each per-table cache.
 	maxTables = 4096
 )
 
-// Registry knows the policies of a node. Its methods may be called from many
-// goroutines.
+// Registry holds the placement policies of one node. It is safe for concurrent use.
 type Registry struct {
 	cfg     Config
 	deps    Dependencies
 	log     *slog.Logger
 	builtin map[string]*local
-	total   tally // of all policies, also of those that were dropped
+	total   tally // summed over all policies, including dropped ones
 
-	ctx     context.Context // ends with Close
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	kick    chan struct{} // tables are to be configured
+	kick    chan struct{} // wakes configureTables
 
-	mu       sync.RWMutex // guards what follows
+	mu       sync.RWMutex // guards the fields below
 	programs map[string]*program
-	// checked are programs that Check has started, by their policies' names.
+	// prestarted holds the plugins that Check has started, by policy name.
 	checked  map[string]*checked
 	tables   map[object.TableID]*described
 	accepted map[object.TableID]*accepted
 	closed   bool
 }
 
-// local is a policy that is built in.
+// builtinPolicy is a built-in policy with its call statistics.
 type local struct {
 	policy placement.Policy
 	tally  tally
 }
 
-// New makes a registry that follows the catalog. It has to be closed.
+// New returns a Registry that follows the catalog in the background. The caller must close it.
 func New(cfg Config, deps Dependencies) *Registry {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -116,7 +114,7 @@ func New(cfg Config, deps Dependencies) *Registry {
 	return r
 }
 
-// Close ends all programs. Calling it again is harmless.
+// Close stops all plugins. It is idempotent.
 func (r *Registry) Close() error {
 	r.mu.Lock()
 	r.closed = true
@@ -127,7 +125,7 @@ func (r *Registry) Close() error {
 	return err
 }
 
-// follow does what the catalog says.
+// watchCatalog applies each new catalog snapshot until the registry is closed.
 func (r *Registry) follow() {
 	for {
 		changed := r.deps.Catalog.Changed()
@@ -140,8 +138,8 @@ func (r *Registry) follow() {
 	}
 }
 
-// sync has programs started, swapped and closed as a snapshot says. One that is older
-// than what was seen changes nothing.
+// applySnapshot starts, upgrades and stops plugins to match a catalog snapshot, and evicts dropped tables from the
+// caches. A stale snapshot never downgrades or stops a plugin.
 func (r *Registry) sync(snap *catalog.Snapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -177,7 +175,7 @@ func (r *Registry) sync(snap *catalog.Snapshot) {
 	r.nudge()
 }
 
-// nudge has tables configured that are not.
+// requestConfigure wakes configureTables without blocking.
 func (r *Registry) nudge() {
 	select {
 	case r.kick <- struct{}{}:
@@ -185,7 +183,7 @@ func (r *Registry) nudge() {
 	}
 }
 
-// AwaitPrograms returns when each program of the catalog was tried once, or ctx ends.
+// AwaitPlugins waits until one attempt has been made to start each plugin in the catalog, or until ctx is done.
 func (r *Registry) AwaitPrograms(ctx context.Context) {
 	r.sync(r.deps.Catalog.Catalog())
 	if r.cfg.OnUse {
@@ -199,7 +197,7 @@ func (r *Registry) AwaitPrograms(ctx context.Context) {
 	}
 }
 
-// names returns the names of all policies, in order.
+// names returns the sorted names of all policies.
 func (r *Registry) names() []string {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -217,15 +215,15 @@ func (r *Registry) names() []string {
 	})
 }
 
-// program returns a policy that is a program; nil where this node knows none of that
-// name.
+// lookupPlugin returns the plugin of the named policy, or nil if this node knows none.
 func (r *Registry) program(name string) *program {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.programs[name]
 }
 
-// find is program for a statement that makes a table: the oracle is asked.
+// lookupPluginWithRefresh is like lookupPlugin, but refreshes the catalog from the oracle if the policy is unknown.
+// DDL uses it, because the policy may have just been created on another node.
 func (r *Registry) find(ctx context.Context, name string) *program {
 	r.sync(r.deps.Catalog.Catalog())
 	if p := r.program(name); p != nil {
@@ -239,13 +237,13 @@ func (r *Registry) find(ctx context.Context, name string) *program {
 	return r.program(name)
 }
 
-// unknown is the error of a policy that there is not.
+// unknownPolicyError returns the error for a policy that does not exist.
 func (r *Registry) unknown(name string) error {
 	return pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name).
 		WithHint("Policies are: %s.", strings.Join(r.names(), ", "))
 }
 
-// optionError makes a wrong option one for the client; nil where err is none.
+// optionError converts a *placement.OptionError to an error for the client. It returns nil for any other error.
 func optionError(err error) error {
 	var wrong *placement.OptionError
 	if errors.As(err, &wrong) {

@@ -13,25 +13,26 @@ import (
 )
 
 const (
-	// maxRemembered bounds the answers that are remembered of one program; beyond it all are
-	// forgotten. maxKey bounds what an answer is remembered by, in bytes.
+	// maxCacheEntries limits the number of cached placements per plugin; a full cache is cleared. Objects whose
+	// cache key is longer than maxCacheKeyBytes are not cached.
 	maxRemembered = 8192
 	maxKey        = 200
 )
 
-// memory is what a program has answered about objects, if it claims that its answer follows
-// from what it is told (placement.Objectwise). It is forgotten when that changes.
+// placementCache caches the placements of a plugin that implements placement.Objectwise. Its entries are valid for
+// one cacheEpoch only.
 type memory struct {
-	mu      sync.RWMutex // guards what follows
+	mu      sync.RWMutex // guards the fields below
 	basis   basis
-	answers map[string]remembered // by what was told of the object
+	answers map[string]remembered // by cache key (see buildCacheKeys)
 }
 
-// basis is what all answers that are remembered go by.
+// cacheEpoch identifies the inputs that all cached placements depend on: the plugin process, the catalog version
+// and the partition statistics.
 type basis struct {
 	by      host.ProgramID
 	catalog uint64
-	load    *placement.Partition // the first; what Dependencies.Load returns is not changed
+	load    *placement.Partition // identifies the immutable slice from Dependencies.PartitionStats
 }
 
 type remembered struct {
@@ -39,7 +40,7 @@ type remembered struct {
 	version string
 }
 
-// recall finds answers by keys; missing are the indexes of the others.
+// lookup fills answers with the cached placements and returns the indexes of the cache misses.
 func (m *memory) recall(b basis, keys *keys, answers []placement.Placement) (version string, missing []int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -54,7 +55,7 @@ func (m *memory) recall(b basis, keys *keys, answers []placement.Placement) (ver
 	return version, missing
 }
 
-// keep remembers answers to the objects at some indexes.
+// store caches answers[n] as the placement of the object at index at[n].
 func (m *memory) keep(b basis, keys *keys, at []int, answers []placement.Placement, version string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -68,7 +69,7 @@ func (m *memory) keep(b basis, keys *keys, at []int, answers []placement.Placeme
 	}
 }
 
-// keys are what is told of the objects of a request, one after another.
+// cacheKeys holds the cache keys of a request's objects, concatenated in one buffer.
 type keys struct {
 	text []byte
 	ends []int
@@ -81,8 +82,8 @@ func (k *keys) at(i int) []byte {
 	return k.text[k.ends[i-1]:k.ends[i]]
 }
 
-// keysOf writes down the table, the hint, and the home and the values of columns of each
-// object.
+// buildCacheKeys builds a key for each row from the table's ID and version, the hint, the row's home partition and
+// its values in the given columns.
 func keysOf(r *execute.PlaceRequest, columns []int) *keys {
 	k := &keys{ends: make([]int, len(r.Rows))}
 	format := &datum.Format{}
@@ -99,7 +100,7 @@ func keysOf(r *execute.PlaceRequest, columns []int) *keys {
 				continue
 			}
 			if typ := r.Table.Columns[c].Type; expr.TextSize(row[c], typ) > 8*maxKey {
-				text = append(text[:0], make([]byte, maxKey)...) // whatever it is, it is not remembered
+				text = append(text[:0], make([]byte, maxKey)...) // makes the key too long to be cached
 			} else {
 				text = datum.AppendText(text[:0], row[c], typ, format)
 			}
@@ -111,8 +112,8 @@ func keysOf(r *execute.PlaceRequest, columns []int) *keys {
 	return k
 }
 
-// askOnce asks a program about those objects that it has not answered about before. Where it
-// answers for fewer than there are, which are the first, the error says why.
+// callPluginCached serves placements from the cache and calls the plugin only for the misses. On error it may still
+// return placements for a prefix of the rows.
 func (c *choosing) askOnce(ctx context.Context, p *program, about *question) ([]placement.Placement, error) {
 	b := basis{by: about.To, catalog: c.view.snap.Version, load: c.view.load}
 	keys := keysOf(c.request, about.Columns)

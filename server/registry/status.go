@@ -11,49 +11,50 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// logInterval lies between two lines of the log that say that a policy was not
-// followed.
+// logInterval is the minimum time between two log messages that report a failure of the same policy.
 const logInterval = time.Second
 
-// tally counts what a policy does.
+// policyStats holds the call statistics and the latest failures of a policy.
 type tally struct {
 	calls, errors, fallBacks atomic.Int64
 	spent, slowest           atomic.Int64 // nanoseconds
 
-	logging sync.Mutex // guards what follows
+	logging sync.Mutex // guards the fields below
 	logged  time.Time
 	since   int
-	refusal string // the last one, with its time
-	wrong   string // the last answer that could not be followed, with its time
+	refusal string // message and time of the last failed call
+	wrong   string // message and time of the last unusable placement
 }
 
-// complain notes why a policy was not followed: it gave no answer, or one that does not hold.
+// recordFailure records why a policy was not followed. silent is true if the call failed, and false if it returned
+// an unusable placement.
 func (t *tally) complain(now time.Time, silent bool, why string) {
 	t.logging.Lock()
 	defer t.logging.Unlock()
 	why = fmt.Sprintf("%s (%s)", why, now.UTC().Format("2006-01-02 15:04:05Z"))
 	if silent {
-		t.refusal = "last refusal: " + why
+		t.refusal = "last failed call: " + why
 	} else {
-		t.wrong = "last wrong answer: " + why
+		t.wrong = "last invalid placement: " + why
 	}
 }
 
-// complaints are the last refusal and the last wrong answer; empty for none.
+// lastFailures describes the last failed call and the last unusable placement. It returns "" if there were none.
 func (t *tally) complaints() string {
 	t.logging.Lock()
 	defer t.logging.Unlock()
 	return strings.Trim(t.refusal+"; "+t.wrong, "; ")
 }
 
-// took counts the time of one call.
+// recordLatency adds the duration of one call to the statistics.
 func (t *tally) took(d time.Duration) {
 	t.spent.Add(int64(d))
 	for old := t.slowest.Load(); int64(d) > old && !t.slowest.CompareAndSwap(old, int64(d)); old = t.slowest.Load() {
 	}
 }
 
-// mayLog counts objects, and says of how many the log is to hear now.
+// mayLog rate-limits failure logging. If a message is due, it returns true and the number of objects affected since
+// the previous message.
 func (t *tally) mayLog(now time.Time, objects int) (since int, ok bool) {
 	t.logging.Lock()
 	defer t.logging.Unlock()
@@ -74,7 +75,7 @@ func (t *tally) fill(s *status.Policy) {
 	s.Error = t.complaints()
 }
 
-// Statuses tells how this node has all policies, ascending by name.
+// Statuses returns the status of every policy on this node, sorted by name.
 func (r *Registry) Statuses() []status.Policy {
 	var out []status.Policy
 	for _, name := range r.names() {
@@ -108,13 +109,13 @@ func (p *program) status() status.Policy {
 	case err != nil && plugin == nil:
 		s.State, s.Error = "failed", err.Error()
 	case err != nil:
-		s.Error = fmt.Sprintf("the change to program %q has failed, and is tried again: %v; %q goes on", wanted.Program, err, running.Program)
+		s.Error = fmt.Sprintf("could not switch to plugin %q, retrying: %v; %q is still running", wanted.Program, err, running.Program)
 	}
 	return s
 }
 
-// Counters returns what the node's policies have counted since it started: calls, those
-// without a good answer, and objects that a fall-back has placed.
+// Counters returns the totals over all policies since the node started: calls, failed calls and objects placed by a
+// fallback.
 func (r *Registry) Counters() []status.Counter {
 	return []status.Counter{
 		{Name: "policy_calls", Value: r.total.calls.Load()},

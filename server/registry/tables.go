@@ -15,35 +15,35 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// described is a table as policies see it.
+// tableInfo caches one version of a table in the form that policies receive.
 type described struct {
 	version object.SchemaVersion
 	table   placement.Table
-	builtin placement.Policy // as the table's options make it; nil: a program places it
-	reads   []int            // the columns whose values that looks at, ascending; nil: all
+	builtin placement.Policy // the configured built-in policy; nil if a plugin places the table
+	reads   []int            // sorted indexes of the columns that builtin reads; nil means all
 }
 
-// accepted says which columns of a table its policy, a program, wants to hear of.
+// tableCapabilities caches a plugin process's response to Configure for one version of a table.
 type accepted struct {
 	version    object.SchemaVersion
 	by         host.ProgramID
-	replace    []int     // whose updates it hears of
-	reads      []int     // whose values it gets, ascending; nil: all
-	objectwise bool      // an answer of Place may be given again for the same values
-	rebalances bool      // it is asked where busy groups are to live
-	near       []near    // other groups whose places it wants to know
-	failed     time.Time // when the program could not say so
+	replace    []int     // columns whose update triggers Replace
+	reads      []int     // sorted indexes of the columns to send; nil means all
+	objectwise bool      // results of Place may be cached
+	rebalances bool      // the plugin implements Rebalance
+	near       []near    // placement groups whose locations the plugin needs
+	failed     time.Time // when Configure failed; zero if it succeeded
 }
 
 const (
-	// configurePause lies between two rounds of asking programs about tables.
+	// configurePause is the minimum time between two rounds of configureTables.
 	configurePause = 100 * time.Millisecond
-	// configureAgain is when a program is asked again that could not say.
+	// configureRetryInterval is the delay before a failed Configure call is retried.
 	configureAgain = 5 * time.Second
 )
 
-// Placement checks a policy's name and options for a table. A program is waited for, up
-// to Config.StartTimeout.
+// Placement validates a policy name and its options for a table, and returns the placement to store in the catalog.
+// It waits up to Config.StartTimeout for a plugin to start.
 func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy string, options map[string]string) (catalog.Placement, error) {
 	if b := r.builtin[policy]; b != nil {
 		return r.ofBuiltin(b.policy, t, options)
@@ -55,7 +55,8 @@ func (r *Registry) Placement(ctx context.Context, t *catalog.Table, policy strin
 	return catalog.Placement{Policy: policy, Options: options, Program: true}, err
 }
 
-// ofBuiltin is the placement of a table by a policy that is built in.
+// builtinPlacement validates a table's options with a built-in policy and determines whether the placement is
+// static.
 func (r *Registry) ofBuiltin(policy placement.Policy, t *catalog.Table, options map[string]string) (catalog.Placement, error) {
 	pl, table := catalog.Placement{Policy: policy.Name(), Options: options}, r.describeTable(t)
 	configured, err := configure(policy, options, table)
@@ -81,22 +82,22 @@ func (r *Registry) ofBuiltin(policy placement.Policy, t *catalog.Table, options 
 	return pl, nil
 }
 
-// Builtin reports whether a policy is built in: its name is taken.
+// Builtin reports whether the name belongs to a built-in policy.
 func (r *Registry) Builtin(policy string) bool { return r.builtin[policy] != nil }
 
-// Fallback checks that a policy can place a table's objects where the table's own does
-// not: it is built in, and static without options.
+// Fallback returns an error unless the policy can serve as the table's fallback. A fallback must be built in, and
+// must be static without any options.
 func (r *Registry) Fallback(t *catalog.Table, policy string) error {
 	if b := r.builtin[policy]; b != nil {
 		if placed, err := r.ofBuiltin(b.policy, t, nil); err == nil && placed.Static {
 			return nil
 		}
 	}
-	return pgerror.New(pgerror.InvalidParameterValue, "policy %q cannot be a fall-back", policy).
-		WithHint("A fall-back is built in, static, and needs no options, as hash is.")
+	return pgerror.New(pgerror.InvalidParameterValue, "policy %q cannot be used as a fallback", policy).
+		WithHint("A fallback must be a static built-in policy that needs no options, such as hash.")
 }
 
-// ofProgram has a program check the options of a table.
+// validateWithPlugin has the policy's plugin validate a table's options.
 func (r *Registry) ofProgram(ctx context.Context, t *catalog.Table, policy string, options map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.StartTimeout)
 	defer cancel()
@@ -107,8 +108,8 @@ func (r *Registry) ofProgram(ctx context.Context, t *catalog.Table, policy strin
 	}
 	plugin, err := p.ready(ctx)
 	if plugin == nil {
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q does not run on this node", policy).
-			WithDetail("%v", err).WithHint("See ssmr.policies for the nodes that it runs on.")
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "placement policy %q is not running on this node", policy).
+			WithDetail("%v", err).WithHint("Query ssmr.policies to see which nodes are running it.")
 	}
 	_, err = r.acceptedBy(ctx, plugin, t, options)
 	if wrong := optionError(err); wrong != nil {
@@ -120,20 +121,21 @@ func (r *Registry) ofProgram(ctx context.Context, t *catalog.Table, policy strin
 	return nil
 }
 
-// columnsOf finds columns by their names; none are not nil.
+// columnsOf resolves column names to indexes. For no names it returns an empty slice rather than nil, which would
+// mean all columns.
 func columnsOf(t *catalog.Table, names []string) ([]int, error) {
 	out := make([]int, 0, len(names))
 	for _, name := range names {
 		i := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.Name == name && !c.Dropped })
 		if i < 0 {
-			return nil, fmt.Errorf("it wants to hear of updates of column %q, which the table does not have", host.Clip(name, 100))
+			return nil, fmt.Errorf("policy refers to column %q, which does not exist in the table", host.Clip(name, 100))
 		}
 		out = append(out, i)
 	}
 	return out, nil
 }
 
-// configure gives a built-in policy a table's options.
+// configure applies a table's options to a built-in policy and returns the configured policy.
 func configure(policy placement.Policy, options map[string]string, t placement.Table) (placement.Policy, error) {
 	c, ok := policy.(placement.Configurer)
 	if !ok {
@@ -149,7 +151,7 @@ func configure(policy placement.Policy, options map[string]string, t placement.T
 	return configured, err
 }
 
-// describe returns a table as policies see it, made once for each version of it.
+// tableInfoFor returns the tableInfo for t, which is built once per table version.
 func (r *Registry) describe(t *catalog.Table) (*described, error) {
 	r.mu.RLock()
 	d := r.tables[t.ID]
@@ -183,9 +185,10 @@ func (r *Registry) describe(t *catalog.Table) (*described, error) {
 	return d, nil
 }
 
-// ReplaceColumns are the columns whose update makes the table's policy be asked again,
-// as far as its program has said; those of an older version meanwhile. Where a program
-// that runs has said nothing yet, all columns are: Replace finds out.
+// ReplaceColumns returns the indexes of the columns whose update may relocate a row. It does not block: until the
+// plugin has been configured for this version of the table, it returns the columns of the previous version. If a
+// running plugin has not been configured for the table at all, it returns all columns and leaves the decision to
+// Replace.
 func (r *Registry) ReplaceColumns(t *catalog.Table) []int {
 	if !t.Placement.Program {
 		return nil
@@ -205,8 +208,8 @@ func (r *Registry) ReplaceColumns(t *catalog.Table) []int {
 	return count(len(t.Columns))
 }
 
-// replaces reports whether the table's policy, where it is a program, wants to be asked
-// again at all.
+// mayRelocate returns false if the table's plugin is known to watch no columns, so that calling Replace is
+// pointless.
 func (r *Registry) replaces(t *catalog.Table) bool {
 	if !t.Placement.Program {
 		return true
@@ -218,7 +221,8 @@ func (r *Registry) replaces(t *catalog.Table) bool {
 	return c == nil || len(c.replace) > 0
 }
 
-// configureTables asks programs about tables whenever either is new.
+// configureTables runs in the background and calls configureTable for all plugin-placed tables whenever a table or
+// a plugin changes.
 func (r *Registry) configureTables() {
 	for {
 		select {
@@ -240,7 +244,7 @@ func (r *Registry) configureTables() {
 	}
 }
 
-// configureTable asks a program which columns of a table it wants to hear of.
+// configureTable fetches and caches the plugin's capabilities for a table, unless the cached ones are current.
 func (r *Registry) configureTable(t *catalog.Table) {
 	p := r.program(t.Placement.Policy)
 	if p == nil {
@@ -269,7 +273,7 @@ func (r *Registry) configureTable(t *catalog.Table) {
 		if known != nil {
 			now.replace = known.replace
 		}
-		r.log.Warn("a placement policy does not say which columns of a table it wants to hear of", "policy", p.name, "table", t.Name, "reason", err)
+		r.log.Warn("could not configure placement policy for table", "policy", p.name, "table", t.Name, "reason", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -279,7 +283,7 @@ func (r *Registry) configureTable(t *catalog.Table) {
 	r.accepted[t.ID] = now
 }
 
-// acceptedBy has the program that runs check the options of a table.
+// fetchCapabilities calls the plugin's Configure method for a table and resolves the column names in the response.
 func (r *Registry) acceptedBy(ctx context.Context, plugin *host.Plugin, t *catalog.Table, options map[string]string) (*accepted, error) {
 	table := r.describeTable(t)
 	said, err := plugin.Configure(ctx, placement.Options(options), table)
@@ -297,7 +301,8 @@ func (r *Registry) acceptedBy(ctx context.Context, plugin *host.Plugin, t *catal
 	return out, err
 }
 
-// said returns what the program that runs has said of a table; nil where it has said nothing yet.
+// cachedCapabilities returns the capabilities for this table version and the current plugin process. If they are
+// not cached, it requests them in the background and returns nil.
 func (r *Registry) said(t *catalog.Table, plugin *host.Plugin) *accepted {
 	r.mu.RLock()
 	a := r.accepted[t.ID]
@@ -314,7 +319,7 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 	for _, c := range t.Columns {
 		name := c.Name
 		if c.Dropped {
-			name = "" // keeps its place
+			name = "" // a dropped column keeps its position
 		}
 		out.Columns = append(out.Columns, placement.Column{Name: name, Type: c.Type.String()})
 	}
@@ -327,8 +332,8 @@ func (r *Registry) describeTable(t *catalog.Table) placement.Table {
 	return out
 }
 
-// describeObjects are the objects of a request as policies see them, with the values of some
-// columns, ascending, of all where that is nil; those at some indexes, all where that is nil.
+// describeObjects converts the rows of a request to the objects that policies receive. columns lists the column
+// indexes to include, in ascending order, and at lists the row indexes. For both, nil means all.
 func describeObjects(r *execute.PlaceRequest, columns, at []int) []placement.Object {
 	if columns == nil {
 		columns = count(len(r.Table.Columns))
@@ -338,7 +343,7 @@ func describeObjects(r *execute.PlaceRequest, columns, at []int) []placement.Obj
 	}
 	format, n := &datum.Format{}, 0
 	if len(columns) > 0 {
-		n = columns[len(columns)-1] + 1 // values behind the last one are not looked at
+		n = columns[len(columns)-1] + 1 // later columns are never read
 	}
 	objects, all := make([]placement.Object, len(at)), make([]placement.Value, n*len(at))
 	for o, i := range at {
@@ -358,7 +363,7 @@ func describeObjects(r *execute.PlaceRequest, columns, at []int) []placement.Obj
 	return objects
 }
 
-// count counts from 0.
+// allIndexes returns the integers from 0 to n-1.
 func count(n int) []int {
 	out := make([]int, n)
 	for i := range out {

@@ -11,33 +11,32 @@ import (
 )
 
 const (
-	// togetherCalls are under way at once before questions wait for each other. (With 16
-	// clients, 2 had a fifth less throughput: what a call costs is the call, not its objects.)
+	// maxCallsInFlight is the number of concurrent calls beyond which small requests are queued. With 16 clients, a
+	// value of 2 lowered throughput by a fifth, because the cost is per call rather than per object.
 	togetherCalls = 1
-	// togetherObjects and togetherBytes bound what goes out together. A question that is more
-	// than an eighth of that goes out by itself, at once. togetherWaiting bounds the questions
-	// that wait.
+	// maxBatchObjects and maxBatchBytes limit a combined call. A request larger than an eighth of either limit is
+	// sent immediately on its own. maxQueuedRequests limits the length of the queue.
 	togetherObjects = 256
 	togetherBytes   = 256 << 10
 	togetherWaiting = 4096
 )
 
-// together asks a program: while some calls are under way, small questions that are alike
-// but for their objects wait, and go out as one. A call costs the same for one object as
-// for dozens, and waits as long on a busy machine. Each question keeps its own deadline.
+// requestBatcher combines small requests to one plugin. While a call is in flight, new requests are queued, and
+// compatible ones are then sent as a single call. This pays off because a call costs about the same for dozens of
+// objects as for one. Each request keeps its own deadline.
 type together struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting []*question
-	calls   int // under way
+	calls   int // number of calls in flight
 }
 
-// question is what one statement asks.
+// pluginRequest is one statement's request to a plugin.
 type question struct {
 	host.Question
 	ask    func(context.Context, host.Question) (host.Answer, error)
-	of     *described // those that are alike are of one table, in one version, with one hint, to one program
+	of     *described // only requests for the same table version are combined
 	ctx    context.Context
-	size   int // bytes of its objects
+	size   int // total size of the objects' values, in bytes
 	answer host.Answer
 	err    error
 	done   chan struct{} // closed when answer and err are set
@@ -45,7 +44,7 @@ type question struct {
 
 func (q *question) objects() int { return len(q.Batch.Objects) }
 
-// small reports whether the question may go out with others.
+// batchable reports whether the request may be combined with others.
 func (q *question) small() bool {
 	return !q.Replace && !q.Batch.DryRun && q.objects() <= togetherObjects/8 && q.size <= togetherBytes/8
 }
@@ -54,7 +53,7 @@ func (q *question) alike(other *question) bool {
 	return q.of == other.of && q.To == other.To && q.Batch.Hint == other.Batch.Hint
 }
 
-// do asks a question.
+// do sends a request, possibly combined with others, and waits for the response.
 func (t *together) do(ctx context.Context, q *question) (host.Answer, error) {
 	for i := range q.Batch.Objects {
 		q.size += sizeOf(&q.Batch.Objects[i])
@@ -71,7 +70,7 @@ func (t *together) do(ctx context.Context, q *question) (host.Answer, error) {
 		return q.ask(ctx, q.Question)
 	case len(t.waiting) >= togetherWaiting:
 		t.mu.Unlock()
-		return host.Answer{}, errors.New("too many questions wait for it")
+		return host.Answer{}, errors.New("too many requests are waiting for the plugin")
 	}
 	q.ctx, q.done = ctx, make(chan struct{})
 	t.waiting = append(t.waiting, q)
@@ -89,7 +88,8 @@ func (t *together) do(ctx context.Context, q *question) (host.Answer, error) {
 	}
 }
 
-// next begins the next call, in the place of one that has ended.
+// startNextBatch is called when a call finishes. It sends the oldest queued request together with as many
+// compatible ones as fit.
 func (t *together) next() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,14 +108,14 @@ func (t *together) next() {
 		taken = append(taken, q)
 		return true
 	})
-	go func() { // ends with the program's deadline for a call
+	go func() { // bounded by the plugin's call timeout
 		defer t.next()
 		askTogether(taken)
 	}()
 }
 
-// askTogether asks questions that are alike in one call. Where that fails, one of them may
-// be what the policy refuses: each that has time left is asked by itself.
+// sendBatch sends compatible requests as one call and distributes the results. If the call fails, a single request
+// may be to blame, so each request that has time left is retried on its own.
 func askTogether(questions []*question) {
 	first := questions[0]
 	batch := *first.Batch
@@ -139,7 +139,7 @@ func askTogether(questions []*question) {
 	}
 }
 
-// sizeOf is about what an object takes in a question.
+// sizeOf estimates the size of an object in a request.
 func sizeOf(o *placement.Object) int {
 	size := 0
 	for _, v := range o.Values {

@@ -15,17 +15,17 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// view is the partitions as one table may use them.
+// partitionView is a snapshot of the partitions, with their availability for one table.
 type view struct {
 	snap  *catalog.Snapshot
 	table *catalog.Table
-	// partitions are all, ascending by id, with what they hold. Closed are those that
-	// must not get objects of the table.
+	// partitions lists all partitions with their statistics, in ascending order of ID. Those that must not receive
+	// objects of the table are marked Closed.
 	partitions []placement.Partition
-	load       *placement.Partition // the first of what they have reported; nil: none has
+	load       *placement.Partition // first element of the reported statistics, for cacheEpoch; nil if there are none
 }
 
-// view joins the catalog's partitions and what they have reported.
+// partitionViewFor combines the catalog's partitions with their reported statistics.
 func (r *Registry) view(request *execute.PlaceRequest) *view {
 	v := &view{snap: r.deps.Catalog.Catalog(), table: request.Table}
 	load := r.deps.Load()
@@ -48,8 +48,8 @@ func (r *Registry) view(request *execute.PlaceRequest) *view {
 	return v
 }
 
-// allows reports whether a partition may get an object of about so many bytes, and if
-// not, why. It is counted as one byte where that is not known.
+// allows reports whether a partition may receive an object of the given approximate size, and returns the reason if
+// not. An unknown size (0) counts as one byte.
 func (v *view) allows(id object.PartitionID, bytes int64) (why string, ok bool) {
 	i, ok := slices.BinarySearchFunc(v.snap.Partitions, id, func(p catalog.Partition, id object.PartitionID) int { return cmp.Compare(p.ID, id) })
 	if !ok {
@@ -58,7 +58,7 @@ func (v *view) allows(id object.PartitionID, bytes int64) (why string, ok bool) 
 	return v.allowsAt(i, bytes)
 }
 
-// allowsAt is allows for the i-th partition.
+// allowsAt is like allows, but takes an index into v.partitions.
 func (v *view) allowsAt(i int, bytes int64) (why string, ok bool) {
 	p := &v.snap.Partitions[i]
 	if why, ok := v.snap.Allows(v.table, p); !ok {
@@ -70,8 +70,8 @@ func (v *view) allowsAt(i int, bytes int64) (why string, ok bool) {
 	return "", true
 }
 
-// fallBack places a new object: at its home, or, where that must not have it, in one of
-// those that may, by a hash of its key.
+// fallBack chooses a partition for a new object without the policy. It uses the object's home if that is allowed,
+// and otherwise picks an allowed partition by a hash of the key.
 func (v *view) fallBack(request *execute.PlaceRequest, i int) (object.PartitionID, error) {
 	home := request.Homes[i]
 	if _, ok := v.allows(home, 0); ok {
@@ -87,7 +87,7 @@ func (v *view) fallBack(request *execute.PlaceRequest, i int) (object.PartitionI
 		}
 	}
 	if len(may) == 0 {
-		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition may get objects of table %q", v.table.Name).
+		return 0, pgerror.New(pgerror.ObjectNotInPrerequisiteState, "no partition can accept objects of table %q", v.table.Name).
 			WithDetail("%s", sentence(strings.Join(whys, "; ")))
 	}
 	h := fnv.New64a()

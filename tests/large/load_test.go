@@ -138,7 +138,7 @@ func TestLoadInTransaction(t *testing.T) {
 	l.loads("t", 8000, 8000, "", "")
 	l.loads("t", 16000, 10, "77\tother\t0\n", "(id)=(77) already exists")
 	l.does("ROLLBACK TO s", "")
-	l.does("SELECT * FROM t", "commit before")
+	l.does("SELECT * FROM t", "Commit first")
 	l.does("ROLLBACK TO s", "")
 	l.loads("t", 8000, 10, "", "")
 	other.finds("SELECT count(*) FROM t", 2)

@@ -35,8 +35,8 @@ func TestSwapUnderLoad(t *testing.T) {
 			harness.MustExec(t, conn, "ALTER PLACEMENT POLICY swapped USING '"+version+"'")
 			l.await(30)
 			until(t, "all nodes run "+version, func() bool { return runs(version) })
-			refused(t, conn, "55000", "cannot be started", "ALTER PLACEMENT POLICY swapped USING 'ends'")
-			refused(t, conn, "58P01", "there is no program", "ALTER PLACEMENT POLICY swapped USING 'none'")
+			refused(t, conn, "55000", "could not start plugin", "ALTER PLACEMENT POLICY swapped USING 'ends'")
+			refused(t, conn, "58P01", "does not exist in", "ALTER PLACEMENT POLICY swapped USING 'none'")
 			l.await(30)
 			if !runs(version) {
 				t.Errorf("a change that was refused has ended %s", version)
@@ -88,7 +88,7 @@ func TestNodeWithoutProgram(t *testing.T) {
 	state := func(node string) string {
 		return text(t, conn, "SELECT coalesce(min(concat(state, ' ', error)), '') FROM ssmr.policies WHERE name = 'somewhere' AND node = $1", node)
 	}
-	for node, want := range map[string]string{"n2": "has the SHA-256", "n3": "there is no folder of plugins"} {
+	for node, want := range map[string]string{"n2": "has SHA-256 checksum", "n3": "does not exist on this node"} {
 		until(t, node+" says what it lacks", func() bool { s := state(node); return strings.HasPrefix(s, "failed") && strings.Contains(s, want) })
 	}
 	id := 0
@@ -103,7 +103,7 @@ func TestNodeWithoutProgram(t *testing.T) {
 		return heard
 	}
 	for _, n := range []*harness.Node{n2, n3} {
-		if heard := insert(n); !strings.Contains(heard, "was not followed") || !strings.Contains(heard, "does not run on this node") {
+		if heard := insert(n); !strings.Contains(heard, "was not followed") || !strings.Contains(heard, "is not running on this node") {
 			t.Errorf("through %s: notice %q", n.Name, heard)
 		}
 	}
@@ -112,7 +112,7 @@ func TestNodeWithoutProgram(t *testing.T) {
 	}
 	install(t, filepath.Join(base, "n3"), "v1")                                                    // it is looked for again
 	until(t, "n3 runs the policy", func() bool { return strings.HasPrefix(state("n3"), "ready") }) // error tells of before
-	if heard := insert(n3); strings.Contains(heard, "does not run") {
+	if heard := insert(n3); strings.Contains(heard, "is not running") {
 		t.Errorf("notice %q", heard)
 	}
 }

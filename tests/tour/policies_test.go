@@ -79,7 +79,7 @@ func TestPolicies(t *testing.T) {
 		`tenant is "acme"`,
 		"shop 0.2.0   shop 0.1.0", "shop 0.2.0       hash 1",
 		"does not have the label region=eu that the table requires",
-		"because it was moved there by hand and is pinned",
+		"because it is pinned by an earlier manual move",
 		"fall-back hash, for policy shop",
 	} {
 		if !strings.Contains(string(out), want) {

@@ -10,44 +10,45 @@ import (
 )
 
 const (
-	// MaxRows and MaxBytes bound a chunk.
+	// MaxRows and MaxBytes limit the size of a chunk.
 	MaxRows  = 4096
 	MaxBytes = 1 << 20
-	// mostChanged is how many objects may change between two reads of a table whose columns are worth keeping.
+	// maxChangedObjects is the number of objects that may change between two scans of a table before its cached
+	// columns are discarded.
 	mostChanged = 64
-	// idleReads is how many others are read before the columns of a table give way.
+	// idleReads is the number of scans of other tables after which a table's columns may be evicted.
 	idleReads = 16
-	// overhead of a chunk in memory, beside its values.
+	// chunkOverhead is the memory in bytes that a chunk uses in addition to its values.
 	overhead = 256
 )
 
-// Cache keeps columns of the tables of a partition.
+// Cache holds cached columns for the tables of one partition.
 type Cache struct {
 	limit int
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	tables map[object.TableID]*table
 	bytes  int
 	reads  uint64
 }
 
-// table is what is kept of a table at one version.
+// cachedTable holds the cached chunks of a table at one version.
 type table struct {
 	version uint64
 	desc    any
-	chunks  []*Chunk // ascending; not changed in place
+	chunks  []*Chunk // sorted by start; copied on write
 	bytes   int
-	used    uint64 // the last of Cache.reads
+	used    uint64 // value of Cache.reads at the table's last scan
 }
 
-// Chunk is the objects of a span, one after another. Immutable.
+// Chunk holds the objects of a key span in columnar form. It is immutable.
 type Chunk struct {
 	Start, End object.ID
 	Rows       int
-	Columns    []*datum.Vector // by their numbers; nil: not kept
+	Columns    []*datum.Vector // indexed by column number; nil if the column is not cached
 }
 
-// Has reports whether a chunk has all columns of a set.
+// Has reports whether the chunk contains every column in set.
 func (c *Chunk) Has(set datum.Columns) bool {
 	for i := range set.End() {
 		if set.Has(i) && c.Columns[i] == nil {
@@ -67,10 +68,10 @@ func (c *Chunk) size() int {
 	return n
 }
 
-// New makes a cache that keeps so many bytes.
+// New returns a cache that holds at most limit bytes.
 func New(limit int) *Cache { return &Cache{limit: limit, tables: make(map[object.TableID]*table)} }
 
-// Reset forgets all.
+// Reset empties the cache.
 func (c *Cache) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,14 +79,15 @@ func (c *Cache) Reset() {
 	c.bytes = 0
 }
 
-// Forget forgets a table that is empty, or gone: its descriptor, too, may be large.
+// Forget removes a table that is empty or dropped. This also releases the reference to its descriptor, which may be
+// large.
 func (c *Cache) Forget(id object.TableID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.drop(id)
 }
 
-// Reading is a read of a whole table at one version. It belongs to one goroutine.
+// TableScan is a scan of a whole table at one version. It is not safe for concurrent use.
 type Reading struct {
 	cache   *Cache
 	id      object.TableID
@@ -94,9 +96,12 @@ type Reading struct {
 	chunks  []*Chunk
 }
 
-// Read begins to read a table at a version, with its descriptor of then. changed lists the objects that have changed
-// since another version, and perhaps later ones, if there are at most so many. It returns nil where nothing is kept, and
-// nothing is worth it: the table is read for the first time since it has changed much, or as it was.
+// Read starts a scan of a table at the given version. desc is the table's descriptor at that version. changed must
+// return the objects that have changed since an earlier version (it may include later changes), or false if there
+// are more than most.
+//
+// Read returns nil if caching is not worthwhile: on the first scan of the table, on the first scan after many
+// changes, and for a version older than the cached one.
 func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(since uint64, most int) ([]object.ID, bool)) *Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +119,8 @@ func (c *Cache) Read(id object.TableID, version uint64, desc any, changed func(s
 	return nil
 }
 
-// catchUp brings a table to a later version, without the chunks that have changed.
+// catchUp advances t to a later version by dropping the chunks that contain changed objects. It returns false if
+// the changes are unknown or too many.
 func (c *Cache) catchUp(t *table, version uint64, changed func(since uint64, most int) ([]object.ID, bool)) bool {
 	ids, known := changed(t.version, mostChanged)
 	if !known {
@@ -127,7 +133,7 @@ func (c *Cache) catchUp(t *table, version uint64, changed func(since uint64, mos
 	return true
 }
 
-// remove takes chunks out of a table. Who reads it has them still.
+// remove drops the matching chunks from t. Running scans keep their references to them.
 func (c *Cache) remove(t *table, which func(*Chunk) bool) {
 	left := make([]*Chunk, 0, len(t.chunks))
 	for _, k := range t.chunks {
@@ -152,7 +158,8 @@ func (c *Cache) drop(id object.TableID) {
 	}
 }
 
-// At returns the chunk that begins at an id. Where there is none it tells where the next one begins; "": nowhere.
+// At returns the chunk that starts at the given id. If there is none, it returns the start of the next chunk, or ""
+// if no chunk follows.
 func (r *Reading) At(start object.ID) (k *Chunk, next object.ID) {
 	i, found := slices.BinarySearchFunc(r.chunks, start, compareStart)
 	switch {
@@ -166,8 +173,8 @@ func (r *Reading) At(start object.ID) (k *Chunk, next object.ID) {
 
 func compareStart(k *Chunk, id object.ID) int { return strings.Compare(string(k.Start), string(id)) }
 
-// Keep keeps a chunk, in the place of what was kept of its span. It reports false where there is no room, or
-// the table has changed meanwhile.
+// Add caches a chunk, replacing any chunks in its span. It returns false if the cache is full or the table has
+// changed since the scan started.
 func (r *Reading) Keep(k *Chunk) bool {
 	c, t := r.cache, r.table
 	c.mu.Lock()
@@ -181,12 +188,12 @@ func (r *Reading) Keep(k *Chunk) bool {
 		return false
 	}
 	i, _ := slices.BinarySearchFunc(t.chunks, k.Start, compareStart)
-	t.chunks = slices.Insert(t.chunks, i, k) // remove has copied them
+	t.chunks = slices.Insert(t.chunks, i, k) // safe: remove has copied the slice
 	c.resize(t, size)
 	return true
 }
 
-// makeRoom drops tables that were not read for long, as far as that is needed.
+// evictFor evicts idle tables until size more bytes fit, and reports whether they do.
 func (c *Cache) makeRoom(size int) bool {
 	for c.bytes+size > c.limit {
 		var oldest object.TableID

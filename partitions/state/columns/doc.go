@@ -1,12 +1,13 @@
-// Package columns keeps columns of tables in memory that are read whole again and again while little of them changes.
-// To read an object from the store costs more than to compute what most statements want of it.
+// Package columns is an in-memory columnar cache for tables that are scanned repeatedly and rarely change. It pays
+// off because reading an object from the store costs more than most statements spend computing on it.
 //
-//	r := cache.Read(id, version, desc, changed) // nil: this read makes do without
+//	scan := cache.Read(id, version, desc, changed) // if nil, read from the store instead
 //	for {
-//		c := r.At(start) // nil, or without some columns: the reader makes one, from what it sees
-//		kept := r.Keep(made)
+//		chunk, next := scan.At(start) // if nil or incomplete, build the chunk from the reader's snapshot
+//		cached := scan.Add(built)
 //	}
 //
-// Who writes pays nothing. What a table holds is told by its version, the last log entry that has touched it: what is
-// kept is of one version, and when a reader sees a later one, it asks what has changed since then.
+// The cache adds no cost to writes. A table's contents are identified by its version, the index of the last log
+// entry that changed it. The cached chunks belong to one version. When a reader sees a later version, the cache
+// asks which objects have changed since and drops the affected chunks.
 package columns

@@ -10,26 +10,28 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Cache keeps decoded programs by their bytes, and time formats by their names.
-// It holds two generations, so that what is used stays. Nothing depends on what it
-// holds but time. The partitions of a node share one.
+// ExprCache caches decoded pushed-down expressions by their encoding, and time formats by name. It uses two
+// generations to approximate LRU eviction. Its contents affect only performance. All partitions of a node share one
+// cache.
 type Cache struct {
 	limit   int
 	budget  *memory.Budget
-	loading chan struct{} // holds something while Borrow decodes
+	loading chan struct{} // semaphore held while Borrow decodes
 
-	mu      sync.RWMutex // guards what follows
+	mu      sync.RWMutex // guards the fields below
 	young   map[string]*Program
 	old     map[string]*Program
-	bytes   int // of young
+	bytes   int // total size of the young generation
 	lent    map[string]*Loan
 	formats map[string]*datum.Format
 }
 
-// programBytes bounds the memory of the programs of one generation. One that takes more is kept only while it is lent.
+// maxGenerationBytes limits the memory of one cache generation. A larger expression is retained only while it is
+// borrowed.
 const programBytes = 16 << 20
 
-// NewCache makes a cache for so many programs of a generation. Those that it lends take from the budget, which may be nil.
+// NewExprCache returns a cache that holds at most limit expressions per generation. Borrowed expressions are
+// charged to budget, which may be nil.
 func NewCache(limit int, budget *memory.Budget) *Cache {
 	return &Cache{
 		limit: limit, budget: budget, loading: make(chan struct{}, 1),
@@ -37,7 +39,8 @@ func NewCache(limit int, budget *memory.Budget) *Cache {
 	}
 }
 
-// Loan is a large program that is in use. All who use it share it, and its memory.
+// ExprHandle is a reference-counted handle to a large pushed-down expression that is in use. All users share the
+// decoded expression and its memory reservation.
 type Loan struct {
 	c     *Cache
 	key   string
@@ -46,9 +49,13 @@ type Loan struct {
 	held  memory.Hold
 }
 
-// Borrow is called before Get by who works beside the log, and Return when the program is not needed any more. It decodes a large
-// program, unless ctx ends, and takes its memory; for a small one the loan is nil. One is decoded at a time: the partitions that a
-// statement asks need it once, and no more than one is in no budget. An error is that of ctx, or for the client.
+// Borrow decodes a large pushed-down expression and reserves memory for it. Code that runs outside the apply
+// goroutine calls Borrow before Get, and Return when it no longer needs the expression. For a small expression the
+// handle is nil.
+//
+// Only one expression is decoded at a time. The partitions that serve one statement therefore decode it only once,
+// and at most one decoded expression is not charged to a budget. The error is either ctx's error or an error for
+// the client.
 func (c *Cache) Borrow(ctx context.Context, b []byte) (*Loan, error) {
 	if len(b) <= MaxBoundedBytes {
 		return nil, nil
@@ -79,7 +86,8 @@ func (c *Cache) Borrow(ctx context.Context, b []byte) (*Loan, error) {
 	return l, nil
 }
 
-// share adds a user to the loan of a program. Where there is none that is own, which may be nil.
+// share adds a user to the handle for expression b. If there is no such handle, it registers own, or returns nil if
+// own is nil.
 func (c *Cache) share(b []byte, own *Loan) *Loan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +102,7 @@ func (c *Cache) share(b []byte, own *Loan) *Loan {
 	return l
 }
 
-// Return ends a use. It is called once for each Borrow; of nil it does nothing.
+// Return releases the handle. Call it once for each Borrow. It does nothing on a nil handle.
 func (l *Loan) Return() {
 	if l == nil {
 		return
@@ -107,7 +115,7 @@ func (l *Loan) Return() {
 	}
 }
 
-// find looks for a program. One that is lent counts as young.
+// find looks up an expression in both generations. A borrowed expression counts as young.
 func (c *Cache) find(b []byte) (young, old *Program) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -120,7 +128,7 @@ func (c *Cache) find(b []byte) (young, old *Program) {
 	return nil, c.old[string(b)]
 }
 
-// Known returns a small program if it is decoded already; else nil.
+// Peek returns a small expression if it is already decoded, and nil otherwise.
 func (c *Cache) Known(b []byte) *Program {
 	if len(b) > MaxBoundedBytes {
 		return nil
@@ -128,7 +136,7 @@ func (c *Cache) Known(b []byte) *Program {
 	return cmp.Or(c.find(b))
 }
 
-// Get returns the program of the bytes. An error is for the client.
+// Get returns the decoded form of the encoded expression b. The error is meant for the client.
 func (c *Cache) Get(b []byte) (*Program, *pgerror.Error) { return c.get(context.Background(), b) }
 
 func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
@@ -160,10 +168,10 @@ func (c *Cache) get(ctx context.Context, b []byte) (*Program, *pgerror.Error) {
 	return p, nil
 }
 
-// maxFormats bounds the formats that are kept.
+// maxFormats limits the number of cached formats.
 const maxFormats = 1024
 
-// format returns the format of a session.
+// format parses a session's time format, using the cache. It returns nil for the default format.
 func (c *Cache) format(text string) (*datum.Format, *pgerror.Error) {
 	if text == "" || text == "UTC" {
 		return nil, nil

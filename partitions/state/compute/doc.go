@@ -1,23 +1,23 @@
-// Package compute computes what a command's program says of the rows of a table: whether one is
-// meant, what it gives, and what many of them give together.
+// Package compute evaluates a command's pushed-down expressions on the rows of a table: filters, projections, top-N
+// sorts and partial aggregates.
 //
-// A Cache decodes programs, and keeps them. A Worker evaluates them over the row that its owner has put into
-// Env.Row:
+// An ExprCache decodes pushed-down expressions and caches them. An Evaluator evaluates them on the row that the
+// caller has put into Env.Row:
 //
 //	prog, failure := cache.Get(read.Program)
-//	failure = w.Start(cache, &read.Context, width) // what expressions refer to beside the row
+//	failure = w.Start(cache, &read.Context, width) // sets the parameters and the session format
 //	defer w.Release()
 //	// for each row, decoded into w.Row:
 //	ok, err := w.Holds(prog.Filter)
 //
-// A Gatherer makes the rows of an answer: one for each that is added, the first ones of an order, or one for
-// each group. Where it returns ErrEnough there is enough for a chunk, which Take gives.
+// A ResultBuilder produces the result rows: one per input row, the first N in a sort order, or one per GROUP BY
+// group. When it returns ErrStopScan, call Take to get the next chunk.
 //
-//	var g compute.Gatherer
-//	g.Start(prog, w, limit, chunkBytes, gatheredBytes)
-//	err = g.Add() // the row in Env.Row
-//	g.Finish()    // there are no more
+//	var b compute.ResultBuilder
+//	b.Start(prog, w, limit, chunkBytes, workMemBytes)
+//	err = b.Add() // adds the row in Env.Row
+//	b.Finish()    // after the last row
 //
-// What is computed when the log is applied is bounded by CommandWork, the same on all replicas. What is computed
-// beside it heeds the context in Env.Interrupt, and takes memory from what Open was given.
+// While the log is applied, evaluation is limited by MaxCommandWork, which is the same on all replicas. Outside the
+// apply goroutine, evaluation honours the context in Env.Interrupt and charges memory to the budget passed to Open.
 package compute

@@ -10,19 +10,20 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// firstRows keeps the first rows of an order: a heap with the last of them on top.
+// topNHeap keeps the first N rows in a sort order. The row that sorts last is on top of the heap.
 type firstRows struct {
 	env      *expr.Env
 	order    []command.Order
-	distinct map[string]bool // of the rows in the heap; nil unless DISTINCT
+	distinct map[string]bool // encoded rows in the heap; nil unless DISTINCT
 	limit    int64
 	rows     []sortedRow
 	bytes    int
-	// presorted counts the first terms of the order in which the rows come already; enough says that
-	// all that come now sort behind those that are here.
+	// presorted is the number of leading ORDER BY terms by which the input is already sorted. complete is true if
+	// all remaining input sorts after the rows in the heap.
 	presorted int
 	enough    bool
-	// decode has Env.Row hold all that is needed of the object at hand. What Program.Sorted names is there before.
+	// decode decodes the remaining needed columns of the current object into Env.Row. The columns in
+	// DecodedPushdownExpr.SortColumns are already decoded.
 	decode func() error
 }
 
@@ -39,19 +40,19 @@ func newFirstRows(p *Program, env *expr.Env, limit int64) *firstRows {
 	return f
 }
 
-// Len is of heap.Interface.
+// Len implements heap.Interface.
 func (f *firstRows) Len() int { return len(f.rows) }
 
-// Less is of heap.Interface: the row that sorts last is on top.
+// Less implements heap.Interface. The row that sorts last is on top.
 func (f *firstRows) Less(i, j int) bool { return f.compare(f.rows[i].keys, f.rows[j].keys) > 0 }
 
-// Swap is of heap.Interface.
+// Swap implements heap.Interface.
 func (f *firstRows) Swap(i, j int) { f.rows[i], f.rows[j] = f.rows[j], f.rows[i] }
 
-// Push is of heap.Interface.
+// Push implements heap.Interface.
 func (f *firstRows) Push(x any) { f.rows = append(f.rows, x.(sortedRow)) }
 
-// Pop is of heap.Interface.
+// Pop implements heap.Interface.
 func (f *firstRows) Pop() any {
 	last := f.rows[len(f.rows)-1]
 	f.rows[len(f.rows)-1] = sortedRow{}
@@ -68,7 +69,7 @@ func (f *firstRows) compare(a, b []datum.Datum) int {
 	return 0
 }
 
-// compareKey compares two values of one key of a sort.
+// compareKey compares two values of one sort key.
 func (f *firstRows) compareKey(a, b datum.Datum, o command.Order) int {
 	switch {
 	case a.IsNull() && b.IsNull():
@@ -86,7 +87,7 @@ func (f *firstRows) compareKey(a, b datum.Datum, o command.Order) int {
 	return c
 }
 
-// wants reports whether a row with these keys would be among the first.
+// wants reports whether a projected row would be among the first N.
 func (f *firstRows) wants(values []datum.Datum) bool {
 	if int64(len(f.rows)) < f.limit {
 		return true
@@ -101,7 +102,7 @@ func (f *firstRows) wants(values []datum.Datum) bool {
 	return false
 }
 
-// wantsRow is wants for a row of the table, of which these columns are the keys.
+// wantsRow is like wants for an unprojected table row. columns lists the positions of the sort keys.
 func (f *firstRows) wantsRow(row []datum.Datum, columns []int) bool {
 	if int64(len(f.rows)) < f.limit {
 		return true
@@ -120,7 +121,7 @@ func (r sortedRow) size() int {
 	return len(r.row) + int(datum.TupleBytes(r.keys)) + 64*len(r.keys) + 48
 }
 
-// insert takes a row that is wanted; it keeps a copy.
+// insert adds a copy of a row that wants has accepted, and evicts the last row if the heap is full.
 func (f *firstRows) insert(values []datum.Datum, row []byte) (err error) {
 	if f.distinct != nil {
 		if f.distinct[string(row)] {
@@ -148,26 +149,26 @@ func (f *firstRows) insert(values []datum.Datum, row []byte) (err error) {
 	return nil
 }
 
-// sort puts the rows in order.
+// sort sorts the rows into their final order.
 func (f *firstRows) sort() error {
 	return datum.Sort(f.env, f.rows, func(a, b sortedRow) int { return f.compare(a.keys, b.keys) })
 }
 
-// SortsFirst reports whether most rows are let go by what the order means of them, so that the rest need not
-// be decoded before; see DecodeBy.
+// FiltersBySortKey reports whether most rows can be discarded by their sort keys alone. The other columns then need
+// not be decoded in advance; see SetLateDecoder.
 func (g *Gatherer) SortsFirst() bool { return g.first != nil && g.prog.Sorted != nil }
 
-// DecodeBy says what decodes the rest.
+// SetLateDecoder sets the function that decodes the remaining columns of a row that enters the top N.
 func (g *Gatherer) DecodeBy(rest func() error) { g.first.decode = rest }
 
-// Presort says how many terms of the order the objects to come have already.
+// SetPresorted declares that the input is already sorted by the first terms of the ORDER BY.
 func (g *Gatherer) Presort(terms int) {
 	if g.first != nil {
 		g.first.presorted = terms
 	}
 }
 
-// FirstOf is how many rows of an order are wanted; 0 where that is not what is asked for, or they have to be distinct.
+// TopNLimit returns the N of a top-N sort. It returns 0 if the read is not a top-N sort or uses DISTINCT.
 func (g *Gatherer) FirstOf() int64 {
 	if g.first == nil || g.first.distinct != nil {
 		return 0
@@ -175,9 +176,9 @@ func (g *Gatherer) FirstOf() int64 {
 	return g.first.limit
 }
 
-// addToFirst takes the object in Env.Row. Where the first rows need more memory
-// than there is, or cannot be told apart, all rows are sent instead: the reader
-// sorts and cuts.
+// addToTopN adds the object in Env.Row to the top-N heap. If the heap outgrows its memory limit, or DISTINCT cannot
+// be decided by comparing encodings, the builder falls back to sending all rows. The receiver sorts and limits them
+// anyway.
 func (g *Gatherer) addToFirst() error {
 	f := g.first
 	if g.prog.Sorted != nil {
@@ -198,7 +199,7 @@ func (g *Gatherer) addToFirst() error {
 	values := g.worker.Values
 	if f.distinct == nil || exact(values) && len(row) <= maxKey {
 		if f.wants(values) {
-			if err := g.worker.Env.Copies(3, int64(len(row))); err != nil { // the row, its keys, and that it is there
+			if err := g.worker.Env.Copies(3, int64(len(row))); err != nil { // copies for the row, its sort keys and the DISTINCT set
 				return err
 			}
 			if err := f.insert(values, row); err != nil {

@@ -7,36 +7,37 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// Gatherer makes rows of the objects that a read has chosen: one for each, or the
-// first ones of an order, or one for each group.
+// ResultBuilder turns the objects that a read has selected into result rows: one per object, the first N in a sort
+// order, or one per GROUP BY group.
 type Gatherer struct {
 	prog     *Program
 	worker   *Worker
-	Finished bool     // nothing more is wanted
-	chunk    int      // bytes of the rows that are sent together
-	Rows     [][]byte // to be sent
-	Bytes    int      // of rows
-	taken    int      // rows of the last chunk, until there is room for the next
-	limit    int64    // rows still wanted; negative: all
-	bound    int      // bytes that may be gathered
+	Finished bool     // no more input is needed
+	chunk    int      // target size of one chunk
+	Rows     [][]byte // rows waiting to be sent
+	Bytes    int      // total size of Rows
+	taken    int      // rows in the last chunk, used to preallocate the next
+	limit    int64    // rows still wanted; negative if unlimited
+	bound    int      // memory limit for aggregation, top-N and DISTINCT
 
-	seen      map[string]struct{} // rows that were sent, of a DISTINCT
+	seen      map[string]struct{} // rows already sent, for DISTINCT
 	seenBytes int
-	looked    int // rows, of a DISTINCT
+	looked    int // rows checked for DISTINCT so far
 
 	first  *firstRows
 	groups *groups
 }
 
-// ErrEnough ends a visit: there are rows for a chunk, or nothing more is wanted.
+// ErrStopScan tells the caller to stop adding rows, because a chunk is full or the result is complete.
 var ErrEnough = errors.New("enough")
 
-// Start begins an answer with as many rows as limit; negative: all. It may gather so many bytes.
+// Start begins a result of at most limit rows; a negative limit means all rows. chunk is the chunk size and bound
+// is the working memory limit, both in bytes.
 func (g *Gatherer) Start(p *Program, w *Worker, limit int64, chunk, bound int) {
 	*g = Gatherer{prog: p, worker: w, limit: limit, chunk: chunk, bound: bound}
 	switch {
 	case p.aggregated:
-		g.limit = -1 // groups may be halves of groups
+		g.limit = -1 // groups may be partial, so the limit cannot be applied here
 		g.groups = newGroups(p, &w.Env)
 	case len(p.OrderBy) > 0 && !p.KeyOrder && limit >= 0:
 		g.first = newFirstRows(p, &w.Env, limit)
@@ -49,7 +50,7 @@ func (g *Gatherer) Start(p *Program, w *Worker, limit int64, chunk, bound int) {
 	}
 }
 
-// Add takes the object in Env.Row.
+// Add processes the object in Env.Row.
 func (g *Gatherer) Add() error {
 	switch {
 	case g.groups != nil:
@@ -76,7 +77,7 @@ func (g *Gatherer) Add() error {
 	return g.full()
 }
 
-// project is the encoded row of Env.Row.
+// project returns the encoded projection of Env.Row.
 func (g *Gatherer) project() ([]byte, error) {
 	w := g.worker
 	switch {
@@ -90,14 +91,14 @@ func (g *Gatherer) project() ([]byte, error) {
 	return w.Out, err
 }
 
-// Send adds a row to those that are to be sent.
+// Send appends a row to the rows waiting to be sent.
 func (g *Gatherer) Send(row []byte) {
-	if len(g.Rows) == 1 && g.limit > 1 { // more are likely to follow
+	if len(g.Rows) == 1 && g.limit > 1 { // more rows are likely to follow
 		g.Rows = slices.Grow(g.Rows, int(min(g.limit, 2*fewRows)))
 	} else if len(g.Rows) == 2 && g.limit < 0 {
 		g.Rows = slices.Grow(g.Rows, fewRows)
 	}
-	if g.taken > 0 { // a chunk has about as many as the one before
+	if g.taken > 0 { // a chunk has about as many rows as the previous one
 		g.Rows, g.taken = slices.Grow(g.Rows, g.taken+g.taken/8), 0
 	}
 	g.Rows = append(g.Rows, row)
@@ -111,19 +112,19 @@ func (g *Gatherer) full() error {
 	return nil
 }
 
-// fewRows are so few that room for them is made at once, and that it does not pay to leave out those that are equal.
+// fewRows is a row count small enough to preallocate for, and too small for removing duplicates to pay off.
 const fewRows = 32
 
-// maxChunkRows bounds the rows of a chunk.
+// maxChunkRows limits the number of rows in a chunk.
 const maxChunkRows = 1 << 16
 
-// Wants reports whether objects are to be added before the next chunk is taken.
+// NeedsInput reports whether more objects should be added before the next chunk is taken.
 func (g *Gatherer) Wants() bool { return !g.Finished && g.Bytes < g.chunk }
 
-// Done reports whether the last chunk was taken.
+// Done reports whether the last chunk has been taken.
 func (g *Gatherer) Done() bool { return g.Finished && len(g.Rows) == 0 }
 
-// Take removes the rows of one chunk from what is to be sent.
+// Take removes and returns the rows of the next chunk.
 func (g *Gatherer) Take() [][]byte {
 	n, size := 0, 0
 	for n < len(g.Rows) && (n == 0 || size+len(g.Rows[n]) <= g.chunk) {
@@ -139,7 +140,7 @@ func (g *Gatherer) Take() [][]byte {
 	return rows
 }
 
-// Held is about what is kept in memory until the next chunk.
+// MemoryBytes estimates the memory that the builder retains until the next chunk.
 func (g *Gatherer) Held() int64 {
 	n := g.Bytes + g.seenBytes
 	if g.groups != nil {
@@ -151,12 +152,12 @@ func (g *Gatherer) Held() int64 {
 	return int64(n)
 }
 
-// maxKey bounds the rows, and keys of groups, that are looked up in a map, which cannot be interrupted. Longer ones are taken to
-// differ: the reader compares them.
+// maxMapKeyBytes limits the rows and GROUP BY keys that are looked up in a map, because a map lookup cannot be
+// interrupted. Longer ones are treated as distinct, and the receiver compares them.
 const maxKey = 1 << 20
 
-// known reports whether an equal row was sent. Where it cannot tell, the limit
-// does not hold any more: the reader applies its own.
+// isDuplicate reports whether an equal row was already sent. If it cannot be sure, it disables the row limit, and
+// the receiver applies its own.
 func (g *Gatherer) known(values []datum.Datum, row []byte) bool {
 	if len(row) > maxKey {
 		g.limit = -1
@@ -179,7 +180,7 @@ func (g *Gatherer) known(values []datum.Datum, row []byte) bool {
 	return false
 }
 
-// exact reports whether values that are equal have equal encodings.
+// hasCanonicalEncoding reports whether all the values are of kinds for which equal values have equal encodings.
 func exact(values []datum.Datum) bool {
 	for _, v := range values {
 		switch v.Kind() {
@@ -192,7 +193,7 @@ func exact(values []datum.Datum) bool {
 	return true
 }
 
-// Finish sends what was gathered when all objects were visited.
+// Finish emits the buffered groups or top-N rows. Call it after the last object.
 func (g *Gatherer) Finish() (err error) {
 	g.Finished = true
 	switch {

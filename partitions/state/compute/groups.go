@@ -7,23 +7,23 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// groups are the groups of an aggregated read, by the encoded values of GROUP BY,
-// in the order in which they were met.
+// hashAggregator holds the GROUP BY groups of a read, indexed by their encoded keys and listed in order of first
+// appearance.
 type groups struct {
 	prog    *Program
 	env     *expr.Env
 	byKey   map[string]*group
-	byInt   map[int64]*group // in its place, where there is one key, which is an integer
+	byInt   map[int64]*group // replaces byKey if the key is a single integer
 	inOrder []*group
-	bytes   int    // about
-	large   []bool // aggregates whose states may become large: those of texts and their like
+	bytes   int    // estimated memory use
+	large   []bool // per aggregate: whether it has variable-length arguments, so its state may grow
 	args    []datum.Datum
 }
 
 type group struct {
 	key    []datum.Datum
 	states []expr.Accumulator
-	bytes  int // of those that may become large
+	bytes  int // size of the aggregate states that may grow
 }
 
 const groupOverhead = 256
@@ -41,11 +41,11 @@ func (g *groups) clear() {
 	g.byKey, g.byInt = make(map[string]*group), make(map[int64]*group)
 	g.inOrder, g.bytes = nil, 0
 	if len(g.prog.GroupBy) == 0 {
-		g.add(nil, 0) // there is one group, also of no rows
+		g.add(nil, 0) // without GROUP BY there is one group, even for empty input
 	}
 }
 
-// add makes a group, whose key takes so many bytes where it is encoded. It keeps the key.
+// add creates a group and retains its key. encoded is the size of the encoded key.
 func (g *groups) add(key []datum.Datum, encoded int) *group {
 	n := &group{key: key, states: make([]expr.Accumulator, len(g.prog.Aggregates))}
 	for i, a := range g.prog.Aggregates {
@@ -57,7 +57,7 @@ func (g *groups) add(key []datum.Datum, encoded int) *group {
 	return n
 }
 
-// find returns the group of Env.Row.
+// find returns the group of Env.Row, creating it if necessary.
 func (g *groups) find(w *Worker) (*group, error) {
 	if len(g.prog.GroupBy) == 0 {
 		return g.inOrder[0], nil
@@ -83,7 +83,7 @@ func (g *groups) find(w *Worker) (*group, error) {
 		n = g.byKey[string(key)]
 	}
 	if n == nil {
-		if err := w.Env.Copies(2, bytes); err != nil { // the values, and their place in byKey
+		if err := w.Env.Copies(2, bytes); err != nil { // one copy for the values and one for the map key
 			return nil, err
 		}
 		own := make([]datum.Datum, len(w.Values))
@@ -99,7 +99,7 @@ func (g *groups) find(w *Worker) (*group, error) {
 	return n, nil
 }
 
-// addToGroup takes the object in Env.Row.
+// addToGroup adds the object in Env.Row to its group.
 func (g *Gatherer) addToGroup() error {
 	n, err := g.groups.find(g.worker)
 	if err != nil {
@@ -113,7 +113,7 @@ func (g *Gatherer) addToGroup() error {
 		if g.groups.large[i] {
 			bytes += n.states[i].Size()
 		}
-		if bytes-asked > keptOut { // a thousand states may have grown by a little each
+		if bytes-asked > keptOut { // many states may each have grown a little
 			if err := g.worker.reserve(int64(bytes - asked)); err != nil {
 				return err
 			}
@@ -132,7 +132,7 @@ func (g *Gatherer) addToGroup() error {
 	return g.full()
 }
 
-// Count takes n objects of a read that counts all that there are, and nothing else.
+// Count adds n objects at once to a read that computes only count(*).
 func (g *Gatherer) Count(n int64) error {
 	for _, s := range g.groups.inOrder[0].states {
 		if err := s.Merge([]datum.Datum{datum.NewInt(n)}); err != nil {
@@ -142,7 +142,7 @@ func (g *Gatherer) Count(n int64) error {
 	return nil
 }
 
-// sendGroups sends the groups as they are.
+// sendGroups emits each group with its current partial aggregate states.
 func (g *Gatherer) sendGroups() error {
 	w := g.worker
 	for _, n := range g.groups.inOrder {

@@ -10,54 +10,57 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// Program is a decoded program, ready for execution. Immutable.
+// DecodedPushdownExpr is a command's set of pushed-down expressions, decoded and analyzed for execution. It is
+// immutable.
 type Program struct {
 	command.Program
-	// Needed are the columns that anything in the program but Set and
-	// ConflictFilter refers to.
+	// Needed holds the columns that the expressions refer to, except for those used only by Set and ConflictFilter.
 	Needed datum.Columns
-	// Read are the columns that anything in the program of a Write refers to.
+	// Read holds the columns that any expression of a Write refers to.
 	Read datum.Columns
-	// Filtered is behind the last column that Filter and Sorted refer to, and Last behind the last one that is
-	// needed: what lies between is decoded only of rows that are wanted.
+	// EarlyEnd is one past the last column in Early, and NeededEnd is one past the last column in Needed. The
+	// columns in between are decoded only for rows that qualify.
 	Filtered, Last int
-	// Early are the columns that Filter and Sorted refer to.
+	// Early holds the columns that Filter and SortColumns refer to.
 	Early datum.Columns
-	// Conditions are the parts of Filter, for Select.
+	// Conditions holds the conjuncts of Filter, for Evaluator.Select.
 	Conditions []Condition
-	// Plain are the columns that Project consists of, where a read sends them of each row that Filter accepts. Passed are
-	// those of them that nothing looks at: they are sent as they are stored. Decoded are the others of Needed.
+	// PlainColumns lists the projected columns if Project consists only of column references and the read sends
+	// every row that passes Filter. PassThrough holds the columns that may be sent in their stored encoding,
+	// without decoding. Decoded holds the columns that must be decoded.
 	Plain           []int
 	Passed, Decoded datum.Columns
-	// First says that Plain are the first columns in their order: a stored row that has no others is the answer.
+	// ProjectsPrefix is true if PlainColumns is a prefix of the table's columns, in order. A stored row with no
+	// further columns can then be sent as it is.
 	First bool
-	// Sorted are the columns that OrderBy means: most rows are not among the first. nil: values are computed, or
-	// compared for DISTINCT.
+	// SortColumns lists the table columns that OrderBy refers to, so that a top-N sort can discard most rows early.
+	// It is nil if the projection computes values or the read uses DISTINCT.
 	Sorted []int
-	// Reach is the greatest column that Project refers to.
+	// MaxProjectedColumn is the highest column number that Project or Filter refers to.
 	Reach int
-	// aggregated says that a read gives one row for each group.
+	// aggregated is true if the read returns one row per GROUP BY group.
 	aggregated bool
-	// Counts says that it asks for nothing but how many objects there are.
+	// CountOnly is true if the read computes nothing but an unfiltered count(*).
 	Counts   bool
-	partials int // width of all partial states together
-	// Unsteady says that Filter does not give the same for the same object (random()).
-	// Who goes by what it accepts has read all objects.
+	partials int // total number of values in the partial aggregate states
+	// VolatileFilter is true if Filter may return different results for the same object, as with random(). The read
+	// set then includes every scanned object, not only the accepted ones.
 	Unsteady bool
-	// Bounded says that the cost of all that a Write evaluates is known (expr.Bounded); Nodes
-	// counts its nodes then.
+	// Bounded is true if the cost of every expression that a Write evaluates is known (see expr.Bounded). Nodes is
+	// then their total node count.
 	Nodes   int
 	Bounded bool
-	// Copies counts the values of variable length that a bounded Write sets or returns, beside the first mention of each column. Each may be as
-	// long as a row, a parameter or a constant.
+	// Copies counts the variable-length values that a bounded Write sets or returns, excluding the first plain
+	// reference to each column. Each may be as long as a row, a parameter or a constant.
 	Copies int
-	bytes  int // about what it takes of memory, with its key in a Cache
+	bytes  int // estimated memory use, including the ExprCache key
 }
 
-// nodeBytes is about what a node of an expression takes.
+// nodeBytes is the approximate memory use of one expression node.
 const nodeBytes = 96
 
-// MaxBoundedBytes bounds a program whose cost is known. It decides only what is proposed, so it may change.
+// MaxBoundedBytes limits the encoded size of a pushed-down expression whose cost counts as known. It only decides
+// what the leader proposes, so it may change between versions.
 const MaxBoundedBytes = 16 << 10
 
 var emptyProgram = &Program{Needed: datum.Columns{}, Passed: datum.Columns{}, Decoded: datum.Columns{}, Bounded: true}
@@ -116,7 +119,7 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	unfiltered := p.Program // the filter's columns are known
+	unfiltered := p.Program // the filter's columns were collected above
 	unfiltered.Filter = nil
 	p.Needed = unfiltered.Reads().Union(datum.ColumnsOf(early))
 	refer(p.ConflictFilter)
@@ -126,7 +129,7 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 	for i := range p.Checks {
 		refer(p.Checks[i].Cond)
 	}
-	if err := ctx.Err(); err != nil { // columns may be missing
+	if err := ctx.Err(); err != nil { // after cancellation the column set may be incomplete
 		return nil, err
 	}
 	p.Read = datum.ColumnsOf(used)
@@ -134,7 +137,7 @@ func makeProgram(ctx context.Context, b []byte) (*Program, error) {
 		!slices.ContainsFunc(p.Aggregates, func(a *expr.Aggregate) bool { return !a.CountsRows() })
 	for _, o := range p.OrderBy {
 		if o.Column < 0 || o.Column >= len(p.Project) {
-			return nil, pgerror.New(pgerror.InternalError, "a program sorts by column %d of %d", o.Column, len(p.Project))
+			return nil, pgerror.New(pgerror.InternalError, "pushed-down sort refers to column %d of %d", o.Column, len(p.Project))
 		}
 	}
 	p.Last, p.Passed, p.Decoded = p.Needed.End(), datum.Columns{}, p.Needed
@@ -173,10 +176,10 @@ func (p *Program) copies() (n int) {
 	return n
 }
 
-// plainColumns are the columns of the table that Project consists of; nil where a read computes more of rows than these, or sends one twice:
-// then the answer may be larger than the row by far.
+// plainColumns returns the table columns that Project consists of. It returns nil if the read computes anything
+// else or sends a column twice, because the result could then be much larger than the row.
 func (p *Program) plainColumns() []int {
-	if p.aggregated || p.Distinct || len(p.Joins) > 0 { // joined rows are not the table's
+	if p.aggregated || p.Distinct || len(p.Joins) > 0 { // a joined row is not a row of the table
 		return nil
 	}
 	columns, sent := make([]int, len(p.Project)), make(map[int]bool)
@@ -190,7 +193,7 @@ func (p *Program) plainColumns() []int {
 	return columns
 }
 
-// AsError makes an error of evaluation one that a client may see.
+// AsError converts an evaluation error into an error that can be sent to the client.
 func AsError(err error) *pgerror.Error {
 	if e := pgerror.As(err); e != nil {
 		return e

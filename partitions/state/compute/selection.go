@@ -8,12 +8,12 @@ import (
 	"github.com/ssmr/ssmr/internal/expr"
 )
 
-// Condition is a part of a filter, which is judged for many rows before the next one is.
+// FilterConjunct is one AND term of a filter. It is evaluated for a whole batch of rows before the next term is.
 type Condition struct {
 	expr    expr.Expr
 	columns []int
 	shape   conditionShape
-	// less, equal and greater say where a comparison holds.
+	// less, equal and greater are the comparison results for which the conjunct is true.
 	less, equal, greater bool
 }
 
@@ -21,15 +21,15 @@ type conditionShape uint8
 
 const (
 	anyShape  conditionShape = iota
-	ofValue                  // it follows from the value of one column
-	byBound                  // a column is less, or greater, than a value
-	byColumns                // two columns are compared
+	ofValue                  // depends on the value of one column
+	byBound                  // tests whether a column is less or greater than a value
+	byColumns                // compares two columns
 )
 
-// maxConditions bounds the parts that a filter is taken apart into: that cannot be interrupted.
+// maxConjuncts limits the number of terms that a filter is split into, because splitting cannot be interrupted.
 const maxConditions = 1024
 
-// conditionsOf takes a filter apart, unless it is unsteady.
+// splitConjuncts splits a filter into its AND terms. A volatile filter is not split.
 func conditionsOf(filter expr.Expr, unsteady bool) (all []Condition) {
 	if filter == nil {
 		return nil
@@ -55,7 +55,7 @@ func (c *Condition) findShape() {
 		c.shape = ofValue
 	}
 	call, ok := c.expr.(*expr.Call)
-	if !ok || len(call.Args) != 2 || call.Fn.Volatility != expr.Immutable { // local times are not in the order of their instants
+	if !ok || len(call.Args) != 2 || call.Fn.Volatility != expr.Immutable { // local times do not sort like their instants
 		return
 	}
 	c.less = call.Op == "<" || call.Op == "<=" || call.Op == "<>"
@@ -71,7 +71,8 @@ func (c *Condition) findShape() {
 	}
 }
 
-// Select returns the places of those rows of some columns for which all conditions hold. They are valid until the next call.
+// Select evaluates the conditions on count rows of column vectors and returns the indexes of the rows that satisfy
+// all of them. The result is valid until the next call.
 func (w *Worker) Select(conditions []Condition, columns []*datum.Vector, count int) (rows []uint16, err error) {
 	w.selected = slices.Grow(w.selected[:0], count)[:count]
 	rows = w.selected

@@ -11,41 +11,41 @@ import (
 	"github.com/ssmr/ssmr/internal/turns"
 )
 
-// CommandWork bounds what the expressions of one write cost: some seconds, for which
-// the partition executes nothing else. It is part of what a command means, and the
-// same on all replicas.
+// MaxCommandWork limits the work that the expressions of one write may do. It corresponds to a few seconds, during
+// which the partition executes nothing else. It affects the result of a command, so it must be the same on all
+// replicas.
 const CommandWork = 1 << 31
 
-// RowWork is what it costs to look at an object, beside its size, in the units of
-// expr.Env.Spend.
+// RowWork is the fixed cost of examining one object, in the units of expr.Env.Spend. The object's size is charged
+// separately.
 const RowWork = 256
 
-// keptOut bounds the buffer for encoded rows that a worker keeps while it does nothing.
+// maxRetainedOutBytes limits the row encoding buffer that an idle Evaluator retains.
 const keptOut = 64 << 10
 
-// Worker evaluates programs. It belongs to one goroutine, and its buffers are
-// used again and again.
+// Evaluator evaluates pushed-down expressions and reuses its buffers between rows. It is not safe for concurrent
+// use.
 type Worker struct {
 	Env      expr.Env
-	Row      []datum.Datum // Env.Row of single rows
-	Double   []datum.Datum // the row that is there, then EXCLUDED
-	both     []datum.Datum // the row as written, then the one that was there
+	Row      []datum.Datum // backs Env.Row for a single row
+	Double   []datum.Datum // the existing row followed by EXCLUDED, for ON CONFLICT
+	both     []datum.Datum // the new row followed by the old row
 	Values   []datum.Datum
-	Stored   []byte // all of Row, encoded, where Program.First has that sent; nil: it is to be encoded
+	Stored   []byte // the stored encoding of Row, if it can be sent as it is; otherwise nil
 	Out      []byte
-	selected []uint16 // see Select
-	room     []byte   // of the rows of answers; see keep
-	kept     int      // bytes of the answer's rows
+	selected []uint16 // result buffer for Select
+	room     []byte   // holds result rows; see copyResultRow
+	kept     int      // total size of the result rows so far
 
-	// made is what expressions have made for the row at hand, of budget: only beside the log,
-	// where a refusal decides nothing.
+	// rowMemory is the memory that expressions have reserved from budget for the current row. It is used only
+	// outside the apply goroutine, because running out of memory must not affect the replicated state.
 	made   memory.Hold
 	budget *memory.Budget
-	arrays memory.Hold // of the row that had the most elements, since Rest
-	cached memory.Hold // see cache
+	arrays memory.Hold // memory for the row with the most array elements since Suspend
+	cached memory.Hold // see evaluatorCacheMemory
 }
 
-// Open has the worker take from the memory of a node, and wait for its turns; see Close.
+// Open makes the evaluator charge its memory to budget and wait for time slices from t. The caller must call Close.
 func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 	if w.Env.Reserve == nil {
 		w.Env.Reserve, w.Env.Cache = w.reserve, (*cache)(w)
@@ -53,16 +53,16 @@ func (w *Worker) Open(budget *memory.Budget, t *turns.Turns) {
 	w.budget, w.Env.Turns = budget, t
 }
 
-// Close gives back what it has.
+// Close releases the evaluator's memory and its time slice.
 func (w *Worker) Close() {
 	w.Rest()
 	w.Env.Interrupt = nil
-	w.Env.LimitWork(0) // drops what is cached
+	w.Env.LimitWork(0) // also drops cached values
 	w.cached.Account.Close()
 	w.made.Account, w.arrays.Account, w.cached.Account = nil, nil, nil
 }
 
-// reserve takes the memory of a value that is about to be made (expr.Env.Reserve).
+// reserve reserves memory for a value that is about to be created (see expr.Env.Reserve).
 func (w *Worker) reserve(bytes int64) error {
 	w.openAccount()
 	return w.made.Add(w.Context(), bytes)
@@ -75,7 +75,8 @@ func (w *Worker) openAccount() {
 	}
 }
 
-// DecodeArray implements datum.ArrayDecoder. Beside the log it takes the memory first, and heeds the end of the call.
+// DecodeArray implements datum.ArrayDecoder. Outside the apply goroutine, it reserves the memory first and honours
+// cancellation.
 func (w *Worker) DecodeArray(encoded []byte, elements int) (datum.Datum, error) {
 	if bytes := int64(elements) * datum.SlotBytes; w.Env.Reserve != nil && bytes > w.arrays.Bytes() {
 		w.openAccount()
@@ -87,10 +88,11 @@ func (w *Worker) DecodeArray(encoded []byte, elements int) (datum.Datum, error) 
 	return d, err
 }
 
-// Context is that of the call.
+// Context returns the context of the current request.
 func (w *Worker) Context() context.Context { return w.Env.Context() }
 
-// cache is expr.Env.Cache of a worker. It has an account of its own, as it outlasts Rest.
+// evaluatorCacheMemory implements expr.Env.Cache for an Evaluator. It has its own memory account because cached
+// values outlive Suspend.
 type cache Worker
 
 func (c *cache) Add(ctx context.Context, bytes int64) error {
@@ -100,7 +102,7 @@ func (c *cache) Add(ctx context.Context, bytes int64) error {
 	return c.cached.Add(ctx, bytes)
 }
 
-// Rest gives back its turn, and what it has for rows, until the next one.
+// Suspend releases the evaluator's time slice and its per-row memory until the next row is evaluated.
 func (w *Worker) Rest() {
 	w.Env.Yield()
 	w.shrink()
@@ -117,7 +119,7 @@ func (w *Worker) Rest() {
 	w.made.Account.Close()
 }
 
-// Start prepares the worker for a command or read over rows of so many columns.
+// Start prepares the evaluator for a command or read on rows with width columns.
 func (w *Worker) Start(c *Cache, ctx *command.Context, width int) *pgerror.Error {
 	format, err := c.format(ctx.Format)
 	if err != nil {
@@ -128,7 +130,7 @@ func (w *Worker) Start(c *Cache, ctx *command.Context, width int) *pgerror.Error
 	return nil
 }
 
-// Release lets go of what the worker was started with.
+// Release drops the references to the request that was passed to Start.
 func (w *Worker) Release() {
 	clear(w.Row)
 	clear(w.Double)
@@ -142,7 +144,7 @@ func (w *Worker) Release() {
 	}
 }
 
-// shrink lets go of the last row.
+// shrink drops the references to the last row and frees an oversized output buffer.
 func (w *Worker) shrink() {
 	clear(w.Values[:cap(w.Values)])
 	if cap(w.Out) > keptOut {
@@ -150,13 +152,13 @@ func (w *Worker) shrink() {
 	}
 }
 
-// Widen makes Env.Row an empty row of so many columns.
+// ResetRow sets Env.Row to an empty row with width columns.
 func (w *Worker) Widen(width int) {
 	w.Row = Resize(w.Row, width)
 	w.Env.Row = w.Row
 }
 
-// WithOld returns a copy of a row with the one that was there behind it; nil: there was none.
+// WithOld returns a copy of row followed by old. old is nil if there was no previous row.
 func (w *Worker) WithOld(row, old []datum.Datum) []datum.Datum {
 	w.both = Resize(w.both, 2*len(row))
 	copy(w.both, row)
@@ -173,10 +175,11 @@ func Resize(row []datum.Datum, n int) []datum.Datum {
 	return row
 }
 
-// NextRow says that what was made for the last row does not count any more.
+// NextRow releases the memory that was reserved for the previous row.
 func (w *Worker) NextRow() { w.made.Release() }
 
-// Holds evaluates a condition over Env.Row; nil holds. It comes first of what is computed for a row, in the place of NextRow.
+// Holds evaluates a condition on Env.Row; a nil condition is true. It calls NextRow, so it must be the first
+// evaluation for a row.
 func (w *Worker) Holds(cond expr.Expr) (bool, error) {
 	w.NextRow()
 	if cond == nil {
@@ -185,7 +188,7 @@ func (w *Worker) Holds(cond expr.Expr) (bool, error) {
 	return expr.Holds(cond, &w.Env)
 }
 
-// Evaluate evaluates expressions over Env.Row into Values, and returns about what these take where they are encoded.
+// Evaluate evaluates expressions on Env.Row into Values, and returns their approximate encoded size.
 func (w *Worker) Evaluate(list []expr.Expr) (bytes int64, err error) {
 	if w.Values, err = w.Env.AppendValues(w.Values[:0], list); err != nil {
 		return 0, err
@@ -193,7 +196,8 @@ func (w *Worker) Evaluate(list []expr.Expr) (bytes int64, err error) {
 	return datum.TupleBytes(w.Values), nil
 }
 
-// Encode encodes Values, of which Evaluate has told the bytes. The row is valid until the worker is used again.
+// Encode encodes Values. bytes is the size that Evaluate returned. The result is valid until the evaluator is used
+// again.
 func (w *Worker) Encode(bytes int64) (_ []byte, err error) {
 	if err = w.Env.Copies(1, bytes); err != nil {
 		return nil, err
@@ -204,7 +208,7 @@ func (w *Worker) Encode(bytes int64) (_ []byte, err error) {
 	return w.Out, err
 }
 
-// project is Evaluate and Encode.
+// project calls Evaluate and then Encode.
 func (w *Worker) project(list []expr.Expr) ([]byte, error) {
 	bytes, err := w.Evaluate(list)
 	if err != nil {
@@ -213,16 +217,16 @@ func (w *Worker) project(list []expr.Expr) ([]byte, error) {
 	return w.Encode(bytes)
 }
 
-// Rows of an answer share memory: the first one has its own, and more of them pieces between these. What is left of a small piece is for
-// the next answer.
+// Result rows share arenas. The first row gets its own allocation, and later rows go into arenas whose size is
+// between these limits. The unused part of a small arena is reused for the next result.
 const (
 	minRoom = 4 << 10
 	maxRoom = 16 << 10
 )
 
-// keep copies a row for an answer. The more there are, the more of them share a piece of memory.
+// copyResultRow returns a copy of row for the result. Arenas grow with the size of the result.
 func (w *Worker) keep(row []byte) []byte {
-	if len(row) > keptOut && len(row) == len(w.Out) && &row[0] == &w.Out[0] && cap(row) <= len(row)/4*5 { // it need not be copied
+	if len(row) > keptOut && len(row) == len(w.Out) && &row[0] == &w.Out[0] && cap(row) <= len(row)/4*5 { // take over the buffer instead of copying it
 		w.Out = nil
 		return row[:len(row):len(row)]
 	}

@@ -7,35 +7,37 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// maxLogged bounds the changes that a ChangeLog keeps, and maxLoggedBytes their ids.
+// maxLogged limits the number of changes in a ChangeLog, and maxLoggedBytes limits the total size of their ids.
 const maxLogged, maxLoggedBytes = 1 << 14, 4 << 20
 
-// ChangeLog tells which objects the last log entries have changed. So a transaction that has read many
-// objects need not have all of them compared to learn that they are as they were. It is kept in memory, and
-// nothing in the state depends on it.
+// ChangeLog records which objects the most recent log entries changed. It lets a transaction with a large read set
+// learn that nothing changed without validating every object. It lives only in memory, and the replicated state
+// does not depend on it.
 type ChangeLog struct {
-	mu sync.Mutex // guards what follows
-	// list has all changes by entries behind since, in their order: a ring from first on when it is full.
+	mu sync.Mutex // guards the fields below
+	// list holds all changes made by log entries after since, in log order. Once full, it is a ring buffer that
+	// starts at first.
 	list   []changedObject
 	first  int
-	bytes  int // of the ids
+	bytes  int // total size of the ids in list
 	since  uint64
-	opened bool // since is known
+	opened bool // since is valid
 }
 
 type changedObject struct {
-	id    object.ID // with an empty key: all objects of the table, or of the groups of that number
+	id    object.ID // an empty key stands for all objects of the table or placement group set
 	entry uint64
 }
 
-// Reset forgets all: nothing is known until Open.
+// Reset empties the log. Lookups report "unknown" until the next Open.
 func (l *ChangeLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.list, l.first, l.bytes, l.since, l.opened = nil, 0, 0, 0, false
 }
 
-// Open says that the state has all entries up to one. Once it is open that says nothing new.
+// Open declares that the state contains all log entries up to the given index, and starts recording from there. It
+// does nothing if the log is already open.
 func (l *ChangeLog) Open(entry uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,28 +46,29 @@ func (l *ChangeLog) Open(entry uint64) {
 	}
 }
 
-// ChangedAll notes that an entry may have changed what any object is.
+// ChangedAll records that a log entry may have changed any object.
 func (l *ChangeLog) ChangedAll(entry uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.forget(entry)
 }
 
-// forget forgets what entries up to one have changed. mu is held.
+// forget discards the changes up to and including the given log entry. The caller holds mu.
 func (l *ChangeLog) forget(entry uint64) {
 	clear(l.list)
 	l.list, l.first, l.bytes, l.since = l.list[:0], 0, 0, entry
 }
 
-// ChangedTable notes that an entry may have changed what any object of a table is, or of the groups of that
-// number.
+// ChangedTable records that a log entry may have changed any object of table t. t may also be the id of a set of
+// placement groups.
 func (l *ChangeLog) ChangedTable(entry uint64, t object.TableID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.add(changedObject{object.NewID(t, nil), entry})
 }
 
-// Changed notes objects that an entry has written. One with an empty key stands for all of its table, as for ChangedTable.
+// Changed records the objects that a log entry wrote. An id with an empty key stands for its whole table, as in
+// ChangedTable.
 func (l *ChangeLog) Changed(entry uint64, ids ...object.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +77,7 @@ func (l *ChangeLog) Changed(entry uint64, ids ...object.ID) {
 	}
 }
 
-// add adds a change. mu is held.
+// add appends a change, evicting old ones if necessary. The caller holds mu.
 func (l *ChangeLog) add(c changedObject) {
 	if l.bytes += len(c.id); l.bytes > maxLoggedBytes {
 		l.forget(c.entry)
@@ -84,13 +87,14 @@ func (l *ChangeLog) add(c changedObject) {
 		l.list = append(l.list, c)
 		return
 	}
-	l.since = l.list[l.first].entry // others of that entry may be in the list still
+	l.since = l.list[l.first].entry // other changes of that log entry may remain in the list
 	l.bytes -= len(l.list[l.first].id)
 	l.list[l.first] = c
 	l.first = (l.first + 1) % maxLogged
 }
 
-// After lists what entries behind one have changed; false where that is more than most, or not known.
+// ChangesAfter returns the objects changed after the given log entry. It returns false if they are unknown or there
+// are more than most.
 func (l *ChangeLog) After(entry uint64, most int) ([]object.ID, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +115,8 @@ func (l *ChangeLog) After(entry uint64, most int) ([]object.ID, bool) {
 	return ids, true
 }
 
-// Of lists what entries behind one have changed of a table; false where that is more than most, or not known.
+// TableChangesAfter returns the objects of table t changed after the given log entry. It returns false if they are
+// unknown or there are more than most.
 func (l *ChangeLog) Of(t object.TableID, entry uint64, most int) (ids []object.ID, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,10 +137,11 @@ func (l *ChangeLog) Of(t object.TableID, entry uint64, most int) (ids []object.I
 	return ids, true
 }
 
-// mostSearched bounds the changes that are looked through for one range, and mostSpans its spans: beyond that it is read again.
+// maxSearchedChanges limits the changes that are searched for one range, and maxSearchedSpans limits the range's
+// spans. Beyond these limits the range is scanned again instead.
 const mostSearched, mostSpans = 1 << 10, 1 << 17
 
-// untouched reports whether it is known that entries behind one have changed nothing in spans.
+// untouched reports whether the log proves that nothing in spans has changed after the given log entry.
 func (l *ChangeLog) untouched(entry uint64, spans []command.Span) bool {
 	if len(spans) > mostSpans {
 		return false

@@ -17,26 +17,26 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Comparison compares key ranges with what transactions have read of them.
+// Validator checks whether the objects and key ranges that a transaction has read are unchanged.
 type Comparison struct {
 	Schema       *schema.Schema
 	VisibleState stored.Visible
 	Worker       *compute.Worker
-	// Ctx ends it; nil when a log entry is applied.
+	// Ctx cancels the validation. It is nil on the apply goroutine.
 	Ctx context.Context
-	// Touched returns the last log entry that has touched a table.
+	// Touched returns the index of the last log entry that changed a table.
 	Touched  func(object.TableID) (uint64, error)
 	Programs *compute.Cache
-	// Objects and Bytes may still be looked at; Ctx, if there is one, bounds it instead.
+	// Objects and Bytes are the remaining scan budget. They are ignored if Ctx is set.
 	Objects, Bytes int
-	// Where there is a Ctx, Changes and Departures are what is known of the partition's last entries, and LookupBytes bounds
-	// what a look-up keeps.
+	// The fields below are used only if Ctx is set. Changes and Departures describe the partition's recent log
+	// entries. LookupBytes limits the memory of an index lookup.
 	Changes     *ChangeLog
 	Departures  *Departures
 	LookupBytes int
 }
 
-// env is what work beside the log is spent of; nil when a log entry is applied.
+// env returns the environment that work is charged to, or nil on the apply goroutine.
 func (c *Comparison) env() *expr.Env {
 	if c.Ctx == nil {
 		return nil
@@ -45,7 +45,7 @@ func (c *Comparison) env() *expr.Env {
 	return &c.Worker.Env
 }
 
-// Compare compares all that a transaction has read, at once.
+// Validate checks a transaction's whole read set against one state.
 func (c *Comparison) Compare(p *command.Part) (*command.Vote, error) {
 	for i := range p.Tables {
 		if _, refusal := c.Schema.Planned(p.Tables[i].Table, p.Tables[i].Schema); refusal != nil {
@@ -60,8 +60,9 @@ func (c *Comparison) Compare(p *command.Part) (*command.Vote, error) {
 	return &command.Vote{Err: failure, Conflict: conflict}, err
 }
 
-// CompareRead is Compare of what the transaction of a statement has read before it. A table that was changed or dropped
-// since is a conflict: a refusal would have the statement planned anew, which does not help.
+// ValidateEarlierReads is like Validate, for the reads that a transaction made before the current statement. A
+// table that was altered or dropped since is reported as a conflict. A rejection would only cause the statement to
+// be replanned, which would not help.
 func (c *Comparison) CompareRead(p *command.Part) (*command.Vote, error) {
 	for _, t := range p.Tables {
 		if _, refusal := c.Schema.Planned(t.Table, t.Schema); refusal != nil && refusal.Reason == command.SchemaOld {
@@ -71,7 +72,8 @@ func (c *Comparison) CompareRead(p *command.Part) (*command.Vote, error) {
 	return c.Compare(p)
 }
 
-// CompareRanges returns the first range that does not hold. The failure is for the client; the error is of storage.
+// ValidateRanges returns a conflict for the first range that has changed. The *pgerror.Error is meant for the
+// client, and the last result is a storage error.
 func (c *Comparison) CompareRanges(ranges []command.Range) (*command.Conflict, *pgerror.Error, error) {
 	for i := range ranges {
 		r := &ranges[i]
@@ -86,8 +88,7 @@ func (c *Comparison) CompareRanges(ranges []command.Range) (*command.Conflict, *
 	return nil, nil, nil
 }
 
-// compareRange reports whether the objects of a range are the ones that a
-// transaction has read.
+// validateRange reports whether a range still contains exactly the objects that the transaction read.
 func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror.Error, err error) {
 	t := c.Schema.Tables[r.Table]
 	if t == nil {
@@ -98,10 +99,10 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 			return false, nil, err
 		}
 	}
-	// What was read was stored in an entry up to the Index, or it counted as being
-	// there in the same way still; the latter is compared.
+	// Each object that was read was either stored by a log entry up to Print.Index, or came from a staged effect or
+	// an outgoing move. The shortcuts below apply only if the current state has no such extra layers.
 	if c.VisibleState.Plain() {
-		if c.Ctx != nil && c.Changes.untouched(r.Print.Index, r.Spans) { // which replicas may know or not
+		if c.Ctx != nil && c.Changes.untouched(r.Print.Index, r.Spans) { // not usable in Apply: replicas' change logs differ
 			return true, nil, nil
 		}
 		if touched, err := c.Touched(r.Table); err != nil || touched <= r.Print.Index {
@@ -153,16 +154,16 @@ func (c *Comparison) compareRange(r *command.Range) (same bool, failure *pgerror
 	return complete && found.Equals(r.Print), failure, err
 }
 
-// compared is a range under comparison.
+// rangeValidation holds the state for validating one range.
 type compared struct {
 	r      *command.Range
 	t      *schema.Table
 	prog   *compute.Program
-	exact  *index.Index // of its look-up, where that is Exact
+	exact  *index.Index // the index of the range's lookup, if the lookup is Exact
 	needed datum.Columns
 }
 
-// accepts reports whether an object belongs to the range.
+// accepts reports whether an object matches the range's filter and exact index lookup.
 func (c *Comparison) accepts(of *compared, id object.ID, r objects.Record) (bool, error) {
 	if err := of.t.Decode(c.Worker, r, c.Worker.Row, of.needed, c.Schema.Partition); err != nil {
 		return false, err
@@ -173,8 +174,8 @@ func (c *Comparison) accepts(of *compared, id object.ID, r objects.Record) (bool
 	return c.Worker.Holds(of.prog.Filter)
 }
 
-// compareSpan adds the objects of a span. complete is false where there are more than
-// were read, or than there is room for.
+// fingerprintSpan adds the matching objects of a span to found. complete is false if there are more objects than
+// the transaction read, or if the scan budget runs out.
 func (c *Comparison) compareSpan(of *compared, s command.Span, found *Fingerprint) (complete bool, failure *pgerror.Error, err error) {
 	w, err := c.VisibleState.Walk(s, false)
 	if err != nil {
@@ -220,7 +221,7 @@ func (c *Comparison) compareSpan(of *compared, s command.Span, found *Fingerprin
 	}
 }
 
-// compareEffects compares objects with the revisions that a transaction has read.
+// validateObjects checks that objects still have the revisions that the transaction read.
 func (c *Comparison) compareEffects(effects []command.Effect) (*command.Refusal, *command.Conflict, error) {
 	var refusal *command.Refusal
 	var conflict *command.Conflict
@@ -261,8 +262,8 @@ func (c *Comparison) compareEffects(effects []command.Effect) (*command.Refusal,
 	return refusal, conflict, nil
 }
 
-// standing says how the partition stands to an object that it does not hold. Nobody asks the oracle behind a comparison: as
-// for a Prepare, a location below the floor does not count.
+// ownership decides whether the partition owns an id for which it has no object. The sender does not check with the
+// oracle after a validation. As in a Prepare, a location version below the floor is therefore not trusted.
 func (c *Comparison) standing(target *command.Target) (schema.Standing, object.Location, error) {
 	t := c.Schema.Tables[target.ID.Table()]
 	if t == nil {
@@ -271,8 +272,8 @@ func (c *Comparison) standing(target *command.Target) (schema.Standing, object.L
 	return c.Schema.StandAbsent(t, &c.VisibleState, target, true)
 }
 
-// Counts reports whether an object belongs to what a read of key ranges has found, by what
-// its filter says. One at which the filter fails does: the client hears of it.
+// InReadSet reports whether an object belongs to the read set of a range read, given the result of its filter. An
+// object on which the filter fails is included, because the client sees the error.
 func Counts(accepted bool, err error) bool {
 	return accepted || err != nil && pgerror.As(err) != nil
 }

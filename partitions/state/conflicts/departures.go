@@ -11,40 +11,42 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Departures says since when the markers of a table tell of all objects that have left. Who
-// compares a range outside of the log has no lock on it, and compares other partitions'
-// at other moments: an object that came into the range, and had left it again before it was
-// looked at here, may arrive elsewhere after it was looked at there. So a departure since the
-// range was read is a difference. Its marker tells of it, until it is removed.
+// DepartureTracker records, for each table, the log index since which the markers account for every object that has
+// moved away.
+//
+// Validation outside the log holds no range locks and checks different partitions at different times. An object
+// could enter a range, leave it before this partition is checked, and arrive in another partition after that one
+// was checked. Any departure since the range was read must therefore count as a conflict. The object's marker
+// reveals the departure, but only until the marker is removed.
 type Departures struct {
 	mu     sync.Mutex
-	opened uint64                    // for all tables: the entry that the partition was opened at
-	since  map[object.TableID]uint64 // the last entry that has removed such a marker
+	opened uint64                    // log index at which the partition was opened; applies to all tables
+	since  map[object.TableID]uint64 // last log entry that removed a departure marker of the table
 }
 
-// Reset forgets all: what was removed before is not known.
+// Reset clears the tracker. Marker removals before index are unknown afterwards.
 func (t *Departures) Reset(index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.opened, t.since = index, make(map[object.TableID]uint64)
 }
 
-// Lost notes that a marker of an object that has left is removed.
+// MarkerRemoved records that the log entry at index removed the marker of a departed object.
 func (t *Departures) Lost(table object.TableID, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.since[table] = index
 }
 
-// Complete reports whether the markers tell of all departures after an entry.
+// Complete reports whether the table's markers account for all departures after the given log index.
 func (t *Departures) Complete(table object.TableID, after uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return max(t.opened, t.since[table]) <= after
 }
 
-// LeftSince reports whether an object has left a span after an entry. Of a table with groups the first marker that matters may
-// be before the span, in the same group.
+// LeftSince reports whether an object has left span s after the given log index. In a table with placement groups,
+// the relevant marker may precede the span, so the search starts at the beginning of the placement group.
 func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64) (left bool, err error) {
 	start := s.Start
 	if t.Grouped() {
@@ -68,7 +70,7 @@ func LeftSince(r storage.Reader, t *catalog.Table, s command.Span, after uint64)
 	return left, err
 }
 
-// departed reports whether an object may have left a range since it was read.
+// departed reports whether an object may have left a range since the range was read.
 func (c *Comparison) departed(r *command.Range) (bool, error) {
 	stayed, err := command.AllSpans(c.env(), r.Spans, r.Table, func(s command.Span) (bool, error) {
 		left, err := LeftSince(c.VisibleState.Reader, c.Schema.Tables[r.Table].Desc, s, r.Print.Index)

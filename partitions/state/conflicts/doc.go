@@ -1,9 +1,12 @@
-// Package conflicts finds out whether what a transaction has read of a partition is as it was.
+// Package conflicts validates a transaction's read set: it checks whether the data that the transaction read from a
+// partition is unchanged.
 //
-// A read of named objects tells their revisions, or what it has used of them (Use). One of key ranges tells a Fingerprint of what
-// it has found. A Comparison looks whether a state gives the same:
+// A point read reports each object's revision, and possibly a checksum of the columns that it used
+// (ChecksumUsedColumns). A range read reports a Fingerprint of the objects that it found. A Validator checks
+// whether a given state produces the same values:
 //
-//	conflict, failure, err := c.CompareRanges(ranges)
+//	conflict, failure, err := v.ValidateRanges(ranges)
 //
-// A ChangeLog often knows without looking. It, and Departures, are told by the goroutine that applies what entries change.
+// A ChangeLog can often prove that a range is unchanged without scanning it. The apply goroutine keeps the
+// ChangeLog and the DepartureTracker up to date.
 package conflicts

@@ -9,9 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Fingerprint adds up what a read of key ranges has found. The order does not
-// matter. It is part of what a Prepare means, so it is the same on each replica and
-// in each version.
+// Fingerprint accumulates an order-independent hash of the objects that a range read has found. It affects the
+// result of a Prepare, so it must be computed identically on every replica and in every release.
 type Fingerprint struct {
 	count int64
 	sum   uint64
@@ -25,10 +24,10 @@ func (f *Fingerprint) Add(id []byte, revision object.Revision) {
 	f.sum += xxhash.Sum64(f.Buf)
 }
 
-// Print is what travels; index is that of the state that was read.
+// Summary returns the fingerprint in its wire form. index is the log index of the state that was read.
 func (f *Fingerprint) Print(index uint64) command.Fingerprint {
 	return command.Fingerprint{Count: f.count, Sum: f.sum, Index: index}
 }
 
-// Equals reports whether a read that gave p found the same.
+// Equals reports whether the read that produced p found the same objects.
 func (f *Fingerprint) Equals(p command.Fingerprint) bool { return f.count == p.Count && f.sum == p.Sum }

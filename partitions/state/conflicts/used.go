@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// maxUsedBytes bounds a row whose columns are summed up for a transaction that reads it, and
-	// maxUsedCompared what one Prepare compares so: a millisecond or two. Beyond that revisions count.
+	// maxChecksumRowBytes limits the size of a row for which a read computes a column checksum. MaxChecksumBytes
+	// limits the row bytes that one Prepare validates by checksum, which takes a millisecond or two. Beyond these
+	// limits only revisions are compared.
 	maxUsedBytes    = 64 << 10
 	MaxUsedCompared = 1 << 20
 )
 
-// Use returns what a program uses of a row; zero where that is all of it, or more than its columns.
+// ChecksumUsedColumns returns the columns of a row that prog reads, with their checksum. It returns the zero value
+// if the row is too large, or if prog reads all columns or a system column.
 func Use(t *schema.Table, w *compute.Worker, prog *compute.Program, row []byte) (command.Used, error) {
 	if len(row) > maxUsedBytes {
 		return command.Used{}, nil
@@ -33,7 +35,7 @@ func Use(t *schema.Table, w *compute.Worker, prog *compute.Program, row []byte) 
 	return command.Used{Columns: prog.Needed, Sum: sum}, err
 }
 
-// sumOf is the sum of some columns of a row.
+// columnChecksum returns the checksum of the given columns of a row.
 func sumOf(t *schema.Table, w *compute.Worker, row []byte, columns datum.Columns) (uint64, error) {
 	w.Double = compute.Resize(w.Double, t.Columns)
 	if err := datum.DecodeRowBy(w, row, w.Double, columns, t.Missing); err != nil {
@@ -44,8 +46,8 @@ func sumOf(t *schema.Table, w *compute.Worker, row []byte, columns datum.Columns
 	return sum, err
 }
 
-// SameUse reports whether what a transaction has used of an object is as it was, though that has
-// another revision.
+// UsedColumnsUnchanged reports whether the columns that a transaction read from an object are unchanged, even
+// though the object has a new revision.
 func SameUse(t *schema.Table, w *compute.Worker, row []byte, used command.Used) (bool, error) {
 	if used.Sum == 0 || t == nil {
 		return false, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Check goes through the objects of a table and looks for the entries that they should have, and then
-// through the entries and looks for their objects. It calls report for what is missing, until that fails.
+// Check verifies a table's local indexes in both directions: every object must have its index entries, and every
+// index entry must match an object. It calls report for each mismatch, and stops if report returns an error.
 func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(command.Mismatch) error) error {
 	c := indexCheck{ctx: ctx, r: r, report: report, built: make([]object.ID, len(t.Indexes)), indexes: t.Indexes, one: *t}
 	if len(t.Indexes) == 0 {
@@ -46,21 +46,21 @@ func Check(ctx context.Context, t *schema.Table, r storage.Reader, report func(c
 	return nil
 }
 
-// indexCheck compares the local indexes of one table with its objects. It needs the same memory however many there are.
+// indexChecker compares the local indexes of one table with its objects, using constant memory.
 type indexCheck struct {
 	ctx     context.Context
 	r       storage.Reader
 	report  func(command.Mismatch) error
 	indexes []*index.Index
-	built   []object.ID  // the first object that each has not come to
-	one     schema.Table // with the index whose entries are gone through
-	of      []byte       // begins their keys
+	built   []object.ID  // per index: the first object that the backfill has not reached
+	one     schema.Table // copy of the table with only the indexes being checked
+	of      []byte       // key prefix of the index being checked
 	deriver Writer
 	key     []byte
 	seen    int
 }
 
-// interrupted is asked at each step, and looks at the context now and then.
+// interrupted is called at every step, and checks the context every 256 calls.
 func (c *indexCheck) interrupted() error {
 	if c.seen++; c.seen%256 == 0 && c.ctx.Err() != nil {
 		return context.Cause(c.ctx)
@@ -68,7 +68,7 @@ func (c *indexCheck) interrupted() error {
 	return nil
 }
 
-// object looks for the entries of an object.
+// checkObject verifies that an object's index entries exist.
 func (c *indexCheck) object(key, value []byte) error {
 	record, err := objects.Decode(value)
 	if err == nil {
@@ -97,7 +97,7 @@ func (c *indexCheck) object(key, value []byte) error {
 	return nil
 }
 
-// entry looks for the object of an entry.
+// checkEntry verifies that an index entry matches an existing object.
 func (c *indexCheck) entry(key, value []byte) error {
 	if err := c.interrupted(); err != nil {
 		return err

@@ -1,10 +1,11 @@
-// Package indexes is what is stored of objects a second time: their entries in the local indexes of their tables, and the
-// heads of large rows. Both follow from the objects, so they are written where these are, and come and go with them.
+// Package indexes maintains the data that is derived from objects: their entries in local indexes, and the
+// summaries of large rows. Both are written in the same batch as the object, so they are created, moved and deleted
+// with it.
 //
-//	entries := w.Of(table, row)
+//	entries := w.EntriesOf(table, row)
 //	w.Replace(batch, table, id, old, entries)
 //
-// A read that names entries finds its objects by them:
+// A read that carries an index lookup uses it to restrict its scan:
 //
-//	err := indexes.Narrow(env, &state, table, lookup, program, nil, bytes) // from here on walks go to what it names
+//	err := indexes.RestrictScan(env, &view, table, lookup, prog, nil, bytes) // iterators now visit only the matches
 package indexes

@@ -17,11 +17,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Entries of local indexes are written where objects are written: who writes an object notes those that it had,
-// and has a Writer write what is different. So they come and go with objects, whatever changes these. An index is
-// maintained from its first BuildIndex on, which is in the log, and read when it is built.
+// Local index entries are written together with their objects. The code that writes an object saves the object's
+// old entries, and a Writer writes the difference. The entries therefore follow the object, whichever command
+// changes it. An index is maintained from its first BuildIndex command in the log onwards, and is used for reads
+// once it is fully built.
 
-// Writer computes entries, and writes them. It belongs to the goroutine that applies.
+// Writer computes and writes local index entries. It is owned by the apply goroutine.
 type Writer struct {
 	env   expr.Env
 	row   []datum.Datum
@@ -30,14 +31,15 @@ type Writer struct {
 	value []byte
 }
 
-// Of returns the entries of a row; see AppendEntries. They are valid until the next call.
+// EntriesOf returns the encoded index entries of a row; see AppendEntries. The result is valid until the next call.
 func (d *Writer) Of(t *schema.Table, row []byte) []byte {
 	d.out = d.AppendEntries(d.out[:0], t, row)
 	return d.out
 }
 
-// AppendEntries appends the keys that a row has in each index of its table, length first: that is 0 where it has
-// no entry, and one more than the length otherwise. The included columns follow, with their length.
+// AppendEntries appends the row's entry for each index of its table. An entry starts with a uvarint, which is 0 if
+// the row is not in that index and the key length plus one otherwise. The key follows, and then the length-prefixed
+// INCLUDE columns.
 func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	d.row = compute.Resize(d.row, t.Width)
 	d.env.Row = d.row
@@ -60,10 +62,12 @@ func (d *Writer) AppendEntries(dst []byte, t *schema.Table, row []byte) []byte {
 	return dst
 }
 
-// maxElements bounds the elements of a row's arrays that indexes read. It is part of what logs mean.
+// maxElements limits the array elements that are decoded for indexing a row. Changing it would change the result of
+// replaying existing logs.
 const maxElements = 1 << 16
 
-// shortArrays refuses more: the entries of such a row are index.Unknown.
+// boundedArrayDecoder rejects arrays with more than maxElements elements. The index key of such a row is
+// index.Unknown.
 type shortArrays struct{}
 
 // DecodeArray implements datum.ArrayDecoder.
@@ -75,16 +79,16 @@ func (shortArrays) DecodeArray(encoded []byte, elements int) (datum.Datum, error
 	return d, err
 }
 
-// entry is what one index has of an object. Without keys there is no entry.
+// indexEntry is an object's entry in one index. keys is nil if the object is not in the index.
 type entry struct{ keys, included []byte }
 
 func (e entry) equal(o entry) bool {
 	return bytes.Equal(e.keys, o.keys) && bytes.Equal(e.included, o.included)
 }
 
-// cutEntry takes the first entry from what AppendEntries has made.
+// cutEntry splits off the first entry from the output of AppendEntries.
 func cutEntry(b []byte) (e entry, rest []byte) {
-	if len(b) == 0 { // there was no object
+	if len(b) == 0 { // the object did not exist
 		return e, nil
 	}
 	size, n := binary.Uvarint(b)
@@ -99,8 +103,8 @@ func cutEntry(b []byte) (e entry, rest []byte) {
 	return e, b[end:]
 }
 
-// Replace has an object have the first of some entries, one in each index of its table, in the place of others, and returns
-// the rest. Without old ones it had none.
+// Replace updates an object's index entries from old to new. It consumes one entry per index of t from entries, and
+// returns the unconsumed rest. old is empty if the object had no entries.
 func (d *Writer) Replace(b *storage.Batch, t *schema.Table, id object.ID, old, entries []byte) (rest []byte) {
 	for _, n := range t.Indexes {
 		var was, is entry
@@ -126,7 +130,8 @@ func AppendEntryKey(dst []byte, index object.OID, key []byte, id object.ID) []by
 	return append(append(stored.AppendIndexKey(dst, stored.PrefixEntries, id.Table(), index), key...), id.Key()...)
 }
 
-// Keep has a table's new descriptor keep those indexes that it has still, and removes the entries of others.
+// CarryOver transfers to a table's new descriptor the indexes that still exist with compatible keys. It deletes the
+// entries of all other indexes.
 func Keep(b *storage.Batch, old, next *schema.Table) {
 	for _, n := range old.Indexes {
 		if sameKeys(old.Desc, next.Desc, n.OID) && next.Maintain(n.OID) {
@@ -141,15 +146,15 @@ func Keep(b *storage.Batch, old, next *schema.Table) {
 	}
 }
 
-// sameKeys reports whether an index has keys of the same kinds in two descriptors: its entries can stay.
+// sameKeys reports whether an index has compatible keys in both descriptors, so that its entries remain valid.
 func sameKeys(a, b *catalog.Table, id object.OID) bool {
 	is := func(x catalog.Index) bool { return x.OID == id }
 	i, j := slices.IndexFunc(a.Indexes, is), slices.IndexFunc(b.Indexes, is)
 	if i < 0 || j < 0 {
 		return false
 	}
-	computes := len(a.Indexes[i].Expressions()) > 0 // equal values of two types can give different results: f * f of real and of double precision
-	for _, c := range a.Indexes[i].Reads {          // the column may have got another type
+	computes := len(a.Indexes[i].Expressions()) > 0 // equal values of two types can compute differently, such as f * f for real and double precision
+	for _, c := range a.Indexes[i].Reads {          // the column's type may have changed
 		if c >= len(b.Columns) || !sameKind(a.Columns[c].Type, b.Columns[c].Type) || computes && !a.Columns[c].Type.Is(b.Columns[c].Type) {
 			return false
 		}
@@ -159,16 +164,16 @@ func sameKeys(a, b *catalog.Table, id object.OID) bool {
 	})
 }
 
-// sameKind reports whether values of two types are the same in keys. Those of char are without their last spaces.
+// sameKind reports whether values of two types have the same key encoding. Keys of type char omit trailing spaces.
 func sameKind(a, b datum.Type) bool {
 	return a.Kind() == b.Kind() && a.Is(datum.Char) == b.Is(datum.Char)
 }
 
-// readEntry takes an entry apart: what follows the index in its key, and its value.
+// readEntry decodes a stored index entry. key is the part of the store key that follows the index prefix.
 func readEntry(key, value []byte, table object.TableID) (e entry, id object.ID, err error) {
 	size, n := binary.Uvarint(value)
 	if n <= 0 || size > uint64(len(key)) {
-		return e, "", stored.Corrupt("entry of an index")
+		return e, "", stored.Corrupt("index entry")
 	}
 	at := len(key) - int(size)
 	return entry{key[:at], value[n:]}, object.NewID(table, key[at:]), nil

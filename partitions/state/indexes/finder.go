@@ -18,37 +18,39 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// A read of key ranges may say by which entries of an index its objects can be found. They are gathered first,
-// from the same state, and then the walk goes to these objects alone, in the order of their ids as always. So
-// nothing but the time it takes depends on whether there is an index: what is staged or outgoing is looked at as
-// without one, and what is found is filtered.
+// A range read may carry an index lookup that finds its objects. The matching ids are collected first, from the
+// same state. The scan then visits only those objects, in id order as usual. An index therefore affects only
+// performance: staged and outgoing objects are visited as they are without an index, and every object is still
+// filtered.
 
-// To look for one object costs as much as to read lookupCost of them one after another. Where entries name a larger
-// part of a table than that, but for a few, or more than maxNamed objects, all objects are read.
+// One point lookup costs as much as reading lookupCost objects sequentially. The index is abandoned for a full scan
+// if it matches more than 1/lookupCost of the table plus minMatchBudget objects, or more than maxMatches objects.
 const (
 	lookupCost = 8
 	fewNamed   = 64
 	maxNamed   = 1 << 17
 )
 
-// entryWork is what it costs to read an entry, beside its size, in the units of expr.Env.Spend.
+// entryWork is the fixed cost of reading one index entry, in the units of expr.Env.Spend. The entry's size is
+// charged separately.
 const entryWork = 64
 
-// Finder goes through the entries of one index, and gathers the objects that they name.
+// Scanner scans the entries of one local index and collects the objects that they point to.
 type Finder struct {
-	env    *expr.Env // that work is spent of
+	env    *expr.Env // is charged for the work
 	state  *objects.State
 	table  *schema.Table
 	lookup *command.Lookup
-	all    []byte          // begins the keys of the index
-	rows   *index.Rows     // nil: the objects are to be looked at
-	room   int             // objects, and
-	bytes  int             // of ids and rows, that may still be gathered
-	Found  []objects.Named // what it has gathered
+	all    []byte          // prefix of all store keys of the index
+	rows   *index.Rows     // builds rows for an index-only scan; nil if objects must be read
+	room   int             // number of objects that may still be collected
+	bytes  int             // bytes of ids and rows that may still be collected
+	Found  []objects.Named // the objects collected so far
 }
 
-// Find makes a finder; nil where the index is not built in this state. needed are the columns that are read, where entries may
-// stand for objects; nil: they may not.
+// NewScanner returns a Scanner, or nil if the index is not fully built in this state. needed holds the columns that
+// the read uses, and enables an index-only scan if the index covers them. If needed is nil, the objects are always
+// read.
 func Find(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup, needed datum.Columns, bytes int) (*Finder, error) {
 	built, found, err := s.Reader.Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, l.Index))
 	if err != nil || !found || built[0] != stored.IndexBuilt {
@@ -70,14 +72,14 @@ func Find(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup, n
 	return f, nil
 }
 
-// index is the descriptor of the index.
+// index returns the descriptor of the scanned index.
 func (f *Finder) index() *catalog.Index {
 	at := slices.IndexFunc(f.table.Desc.Indexes, func(x catalog.Index) bool { return x.OID == f.lookup.Index })
 	return &f.table.Desc.Indexes[at]
 }
 
-// Narrow has walks leave out stored objects that a look-up does not find. Where there is none, or it does not pay,
-// they leave out nothing. needed is as for Find.
+// RestrictScan makes the iterators of s skip stored objects that the index lookup does not match. If l is nil or
+// using the index would not pay off, they skip nothing. needed is as for NewScanner.
 func Narrow(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup, p *compute.Program, needed datum.Columns, bytes int) error {
 	s.Widen()
 	if l == nil || p.Unsteady {
@@ -87,7 +89,7 @@ func Narrow(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup,
 	whole := false
 	var err error
 	l.Each(func(one *command.Lookup) bool {
-		if object.TableID(one.Index) == t.Desc.ID { // single objects, whether they are here or not
+		if object.TableID(one.Index) == t.Desc.ID { // a lookup by object id, whether or not the objects are here
 			if len(one.Spans) > maxNamed {
 				whole = false
 				return false
@@ -114,14 +116,15 @@ func Narrow(env *expr.Env, s *objects.State, t *schema.Table, l *command.Lookup,
 	return err
 }
 
-// gather gathers what the look-up names. It reports whether there was room for all.
+// collectMatches collects the objects that the lookup matches, and reports whether all of them fit within the
+// limits.
 func (f *Finder) gather() (whole bool, err error) {
 	for i := range f.lookup.Spans {
 		if err := f.env.Spend(compute.RowWork); err != nil {
 			return false, err
 		}
 		if lower, upper := f.keys(f.lookup.Spans[i]); len(lower) == len(f.all) && bytes.Equal(upper, stored.KeyEnd(f.all)) {
-			return false, nil // it names all objects
+			return false, nil // the lookup covers the whole index
 		}
 	}
 	whole = true
@@ -138,13 +141,13 @@ func (f *Finder) gather() (whole bool, err error) {
 	return whole, err
 }
 
-// unknown is where the entries are whose keys are not computed.
+// unknownKeySpan returns the span of the index entries whose keys could not be computed.
 func (f *Finder) unknown() command.Span {
 	table := object.TableID(f.lookup.Index)
 	return command.Span{Start: object.NewID(table, []byte{index.Unknown}), End: object.NewID(table+1, nil)}
 }
 
-// add gathers an object; false where there is no room.
+// add collects one object. It returns false if a limit is exceeded.
 func (f *Finder) add(e entry, id object.ID) bool {
 	n := objects.Named{ID: id}
 	if f.rows != nil {
@@ -155,7 +158,7 @@ func (f *Finder) add(e entry, id object.ID) bool {
 	return f.room >= 0 && f.bytes >= 0
 }
 
-// keys is where the entries of a span are.
+// keyBounds returns the store key range for a span of index entries.
 func (f *Finder) keys(s command.Span) (lower, upper []byte) {
 	start, end := index.Range(s.Start.Key(), s.End.Key())
 	if end == "" || s.End.Table() != s.Start.Table() {
@@ -164,8 +167,8 @@ func (f *Finder) keys(s command.Span) (lower, upper []byte) {
 	return append(slices.Clip(f.all), start...), append(slices.Clip(f.all), end...)
 }
 
-// entries calls each for the entries in a span, from either end, until it returns false. They are valid during the
-// call.
+// scanEntries calls each for the index entries in a span, forwards or backwards, until each returns false. An entry
+// is valid only during the call.
 func (f *Finder) entries(s command.Span, reverse bool, each func(e entry, id object.ID) (more bool, err error)) (err error) {
 	if err := f.env.Spend(command.SeekWork); err != nil {
 		return err
@@ -204,9 +207,9 @@ func closeAfter(it *storage.Iterator, err error) error {
 	return err
 }
 
-// First gathers objects among which are the first that accepts takes, in the order of the index, and all that are equal to
-// the last of these. It reports whether there was room for all that had to be looked at, and where it has looked, if that
-// is not everywhere.
+// CollectTopN collects objects in index order until accepts has accepted limit of them, and then adds all ties with
+// the last one. whole reports whether everything that had to be examined fit within the limits. looked holds the
+// index spans that were scanned, or nil if the whole lookup was.
 func (f *Finder) First(limit int64, accepts func(object.ID, objects.Record) (bool, error)) (looked []command.Span, whole bool, err error) {
 	whole = true
 	if err := f.entries(f.unknown(), false, func(e entry, id object.ID) (bool, error) {
@@ -216,7 +219,7 @@ func (f *Finder) First(limit int64, accepts func(object.ID, objects.Record) (boo
 		return nil, false, err
 	}
 	types := f.index().Keys[:f.lookup.Order]
-	var last []byte // the keys of the last that is needed
+	var last []byte // sort key of the last object within the limit
 	look := func(e entry, id object.ID) (bool, error) {
 		keys := leading(e.keys, types)
 		if last != nil && !bytes.Equal(keys, last) {
@@ -253,7 +256,8 @@ func (f *Finder) First(limit int64, accepts func(object.ID, objects.Record) (boo
 	return looked, whole, err
 }
 
-// upto is the part of a span that was looked at from one end, when the last keys there began with these.
+// scannedPart returns the part of span s that a scan from one end covered, given the key prefix at which it
+// stopped.
 func upto(s command.Span, last []byte, reverse bool) command.Span {
 	index := s.Start.Table()
 	if reverse {
@@ -264,7 +268,7 @@ func upto(s command.Span, last []byte, reverse bool) command.Span {
 	return s
 }
 
-// object is what was found, as it is.
+// object returns the record for a match. It uses the row from the index entry if there is one.
 func (f *Finder) object(n *objects.Named) (r objects.Record, found bool, err error) {
 	if n.Row != nil {
 		return objects.Record{Row: n.Row}, true, nil
@@ -272,7 +276,8 @@ func (f *Finder) object(n *objects.Named) (r objects.Record, found bool, err err
 	return f.state.Object(n.ID)
 }
 
-// Entered reports whether the row in env has an entry where a look-up that is Exact has looked, or none that is known.
+// MatchesLookup reports whether the row in env has an index entry inside the spans of an Exact lookup, or an entry
+// with an unknown key.
 func Entered(n *index.Index, l *command.Lookup, id object.ID, env *expr.Env) bool {
 	keys, ok := n.Append(nil, env)
 	if !ok || len(keys) > 0 && keys[0] == index.Unknown {
@@ -285,20 +290,22 @@ func Entered(n *index.Index, l *command.Lookup, id object.ID, env *expr.Env) boo
 	})
 }
 
-// inOrder are the ranges of a look-up's only span in which the keys have the order that is wanted, one after another.
+// spansInSortOrder splits the lookup's single span at the NULL boundary, and returns the pieces in the order in
+// which they must be scanned.
 func inOrder(l *command.Lookup) []command.Span {
 	s := l.Spans[0]
 	if l.Nulls == "" {
 		return []command.Span{s}
 	}
 	values, nulls := command.Span{Start: s.Start, End: min(s.End, l.Nulls)}, command.Span{Start: max(s.Start, l.Nulls), End: s.End}
-	if l.Reverse { // the index has the NULLs first then
+	if l.Reverse { // a reverse scan would otherwise return the NULLs first
 		return []command.Span{values, nulls}
 	}
 	return []command.Span{nulls, values}
 }
 
-// leading are the encoded values of the first keys of an entry; all that there is where it was cut.
+// keyPrefixOf returns the encoding of an index entry's leading key columns. If the key was truncated, it returns
+// the whole key.
 func leading(keys []byte, first []catalog.IndexKey) []byte {
 	rest := keys
 	for _, k := range first {

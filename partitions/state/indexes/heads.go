@@ -14,24 +14,26 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// A row of HeadedRow bytes or more has a head beside it: version, revision, size, its entries in the local indexes and
-// its first bytes. That is what has to be known of a row that is deleted or replaced, so the log does not read such rows,
-// which takes 10 ms of processor time for 8 MB.
+// A large row has a separately stored summary that holds its version, revision, size, local index entries and first
+// bytes. That is all that is needed to delete or overwrite the row. The apply goroutine can therefore avoid reading
+// the row, which takes 10 ms of CPU time for 8 MB.
 
 const (
-	// HeadedRow is the size of a block of the store. Smaller rows share theirs.
+	// MinSummarizedRowBytes is the size from which a row gets a summary. It equals the store's block size; smaller
+	// rows share blocks.
 	HeadedRow = 8 << 10
-	// headBytes is how much of the row its head has: columns that are in front, as a rule all but the large ones.
+	// summaryPrefixBytes is the number of leading row bytes in a summary. They usually cover all columns except the
+	// large ones.
 	headBytes = 512
 )
 
-// Head is a head as it was read.
+// RowSummary is the decoded summary of a large row.
 type Head struct {
 	Record  objects.Record
-	entries map[object.OID][]byte // by index; see AppendEntries
+	entries map[object.OID][]byte // by index OID; encoded as in AppendEntries
 }
 
-// DecodeHead decodes a head, which belongs to b then.
+// DecodeRowSummary decodes a row summary. The result aliases b.
 func DecodeHead(b []byte) (h Head, err error) {
 	if h.Record, err = objects.Decode(b); err != nil {
 		return h, err
@@ -45,14 +47,14 @@ func DecodeHead(b []byte) (h Head, err error) {
 		h.entries[id] = all[:len(all)-len(c.Rest)]
 	}
 	if c.Bad || uint64(len(c.Rest)) > size {
-		return h, stored.Corrupt("head of a row")
+		return h, stored.Corrupt("row summary")
 	}
 	h.Record.Row, h.Record.More = c.Rest, int(size)-len(c.Rest)
 	return h, nil
 }
 
-// Of returns the entries in the indexes that a table maintains. In one that is being built the row may have none yet, or an old
-// one: its entry is written when the building comes to the row.
+// IndexEntries returns the row's entries for the indexes that t maintains. For an index that is still being built,
+// the entry may be missing or stale. The backfill writes it when it reaches the row.
 func (h *Head) Of(t *schema.Table) (entries []byte) {
 	if t == nil {
 		return nil
@@ -67,7 +69,7 @@ func (h *Head) Of(t *schema.Table) (entries []byte) {
 	return entries
 }
 
-// EncodeHead is the head of a row, whose entries are in all indexes that the table maintains.
+// EncodeRowSummary encodes the summary of a row. entries must cover all indexes that t maintains.
 func EncodeHead(t *schema.Table, r objects.Record, entries []byte) []byte {
 	b := binary.AppendUvarint(objects.AppendHead(nil, r), uint64(len(r.Row)))
 	b = binary.AppendUvarint(b, uint64(len(t.Indexes)))
@@ -79,7 +81,7 @@ func EncodeHead(t *schema.Table, r objects.Record, entries []byte) []byte {
 	return append(b, r.Row[:headBytes]...)
 }
 
-// Headed returns the tables that may have rows with heads.
+// TablesWithRowSummaries returns the tables that may have row summaries.
 func Headed(r storage.Reader) (map[object.TableID]bool, error) {
 	headed := make(map[object.TableID]bool)
 	it, err := r.NewIterator([]byte{stored.PrefixHeads}, []byte{stored.PrefixHeads + 1})
@@ -99,7 +101,7 @@ func Headed(r storage.Reader) (map[object.TableID]bool, error) {
 	return headed, it.Close()
 }
 
-// CheckHeads compares the heads with the rows that they are of.
+// CheckRowSummaries verifies that every summary matches its row and that every large row has a summary.
 func CheckHeads(s *schema.Schema, r storage.Reader) error {
 	d := Writer{}
 	wrong := func(id object.ID, what string) error {
@@ -114,7 +116,7 @@ func CheckHeads(s *schema.Schema, r storage.Reader) error {
 		row, found, err := objects.Store{Reader: r}.Read(id)
 		if err != nil || !found || row.Version != h.Record.Version || row.Revision != h.Record.Revision ||
 			len(row.Row) != h.Record.RowBytes() || !bytes.HasPrefix(row.Row, h.Record.Row) {
-			return cmp.Or(err, wrong(id, "the head is of another one"))
+			return cmp.Or(err, wrong(id, "summary does not match the row"))
 		}
 		t := s.Tables[id.Table()]
 		if t == nil {
@@ -126,7 +128,7 @@ func CheckHeads(s *schema.Schema, r storage.Reader) error {
 			one, has = cutEntry(has)
 			other, should = cutEntry(should)
 			if !one.equal(other) && !slices.Contains(t.Unbuilt, n.OID) {
-				return wrong(id, "the head has other entries in indexes")
+				return wrong(id, "summary has wrong index entries")
 			}
 		}
 		return nil
@@ -138,7 +140,7 @@ func CheckHeads(s *schema.Schema, r storage.Reader) error {
 			return err
 		}
 		if _, found, err := r.Get(nil, stored.AppendObjectKey(nil, stored.PrefixHeads, object.ID(key))); err != nil || !found {
-			return cmp.Or(err, wrong(object.ID(key), "there is no head"))
+			return cmp.Or(err, wrong(object.ID(key), "summary is missing"))
 		}
 		return nil
 	})

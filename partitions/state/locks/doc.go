@@ -1,26 +1,28 @@
-// Package locks is who holds what in a partition, and the queue of the commands that wait for it.
+// Package locks implements a partition's replicated lock table and the queue of commands that wait for locks.
 //
-// These are the locks that the log knows: those of transactions that are prepared, or lock ahead. Each replica
-// derives the same ones from the same entries. (Package internal/locks is the table of the leader, whose locks are
-// in its memory alone.)
+// These locks are derived from the log, so every replica has the same ones. They belong to transactions that are
+// prepared or are being prepared. (Package internal/locks is different: it holds row locks that exist only in the
+// leader's memory.)
 //
-// The goroutine that applies owns a Table. It asks for what a command needs, and has it wait where it meets somebody:
+// The apply goroutine owns the Table. It computes the locks that a command needs, and queues the command if they
+// conflict:
 //
-//	f.Of(body)
-//	if _, blocked := table.Meets(&f, body); blocked {
-//		table.Enter(ticket, command, bytes)
+//	set.SetFrom(body)
+//	if _, blocked := table.FindBlocker(&set, body); blocked {
+//		table.Enqueue(position, command, bytes)
 //	}
-//	table.Acquire(&holder, &f, &fresh) // a transaction's; fresh is to be stored
+//	table.Acquire(&holder, &set, &fresh) // for a transaction; the caller must store fresh
 //
-// After each command that may have given something up (Release, Leave) it executes what may go on, in order:
+// After every command that may have called Release or Dequeue, it executes the unblocked commands in queue order:
 //
 //	for w := table.Next(); w != nil; w = table.Next() {
 //		// execute w.Body
-//		table.Leave(w)
+//		table.Dequeue(w)
 //	}
 //
-// Nobody who waits is overtaken by who came later and needs the same, but by those whom he may be waiting for: who
-// holds something already, and what the oracle sends.
+// The queue is fair: a later command does not overtake an earlier one that needs the same locks. There are two
+// exceptions, because the earlier command may be waiting for them: transactions that already hold a lock, and the
+// oracle's commands.
 //
-// Readers beside that goroutine ask Intents, and lists.
+// Other goroutines may use only WriteIntents and the methods that list locks and waiters.
 package locks

@@ -5,26 +5,26 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Object is an object that is locked, or to be.
+// Object is a lock on one object, held or requested.
 type Object struct {
 	ID   object.ID
 	Mode command.LockMode
 }
 
-// Range is a range of objects that is locked, or to be.
+// Range is a lock on a key range, held or requested.
 type Range struct {
 	command.Span
 	Mode command.LockMode
 }
 
-// Footprint is what a command needs for itself, or with others who read.
+// LockSet is the set of shared and exclusive locks that a command needs.
 type Footprint struct {
 	Objects []Object
 	Ranges  []Range
-	all     bool // the whole partition
+	all     bool // locks the whole partition
 }
 
-// Reset empties it.
+// Reset empties the set.
 func (f *Footprint) Reset() {
 	f.Objects, f.Ranges, f.all = f.Objects[:0], f.Ranges[:0], false
 }
@@ -42,11 +42,10 @@ func (f *Footprint) addSpans(spans []command.Span, t object.TableID, mode comman
 	}
 }
 
-// wide reports whether it is more than a list of objects.
+// hasRanges reports whether the set locks a range or the whole partition.
 func (f *Footprint) wide() bool { return f.all || len(f.Ranges) > 0 }
 
-// covers reports whether the part of it that is not a list of objects keeps an object
-// from others.
+// conflictsWithObject reports whether the set's range locks or its whole-partition lock conflict with o.
 func (f *Footprint) covers(o Object) bool {
 	if f.all {
 		return true
@@ -59,7 +58,7 @@ func (f *Footprint) covers(o Object) bool {
 	return false
 }
 
-// crosses is covers of a span.
+// conflictsWithRange is like conflictsWithObject for a range lock.
 func (f *Footprint) crosses(o Range) bool {
 	if f.all {
 		return true
@@ -72,7 +71,8 @@ func (f *Footprint) crosses(o Range) bool {
 	return false
 }
 
-// Of makes it the footprint of a command; it is empty for one that waits for nobody.
+// SetFrom replaces the set's contents with the locks that a command needs. The set is empty for a command that
+// never waits.
 func (f *Footprint) Of(body command.Body) {
 	f.Reset()
 	switch b := body.(type) {
@@ -130,7 +130,7 @@ func (f *Footprint) Of(body command.Body) {
 	}
 }
 
-// load adds the ranges of a load. Readers wait for them only from its last command on.
+// addBulkLoad adds the ranges of a bulk load. They block readers only from the bulk load's last command onwards.
 func (f *Footprint) load(b *command.Prepare) {
 	mode := command.LockExclusive
 	if b.More {

@@ -9,20 +9,22 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Intents are the objects and spans whose change is staged, as the state that can be read has them: a
-// superset of the exclusive locks. Who reads the newest state must wait for them, since the change may have
-// been answered as committed. Apply adds them before the batch that prepares is committed, and they go
-// after the batch that concludes is. A reader looks at them before it looks at the store: whoever was
-// answered before that is seen then, as a lock or as a value.
+// WriteIntents holds the objects and spans that have staged changes in the state visible to readers. It is a
+// superset of the exclusive locks. A reader of the latest state must wait for these intents, because the change may
+// already have been acknowledged as committed.
+//
+// Apply adds an intent before the batch with the prepare is committed, and removes it after the batch with the
+// commit or abort is committed. A reader checks the intents before it reads the store. It therefore sees every
+// previously acknowledged transaction, either as an intent or as a value.
 type Intents struct {
-	count atomic.Int64  // of objects and spans, so that a reader need not take mu
-	added atomic.Uint64 // counts them up
+	count atomic.Int64  // number of objects and spans; lets readers skip mu
+	added atomic.Uint64 // total number of intents ever added
 
 	mu      sync.RWMutex
-	objects ordered[int]   // how many times an object is locked; guarded by mu
+	objects ordered[int]   // number of intents on each object; guarded by mu
 	spans   []command.Span // guarded by mu
 
-	// Of the goroutine that applies: what is to go at the next commit.
+	// Intents to remove at the next commit. Owned by the apply goroutine.
 	removed      []object.ID
 	removedSpans []command.Span
 }
@@ -44,12 +46,12 @@ func (s *Intents) addSpan(span command.Span) {
 	s.added.Add(1)
 }
 
-// remove notes what is to go when the entries so far are committed.
+// remove schedules an intent for removal when the current batch is committed.
 func (s *Intents) remove(id object.ID) { s.removed = append(s.removed, id) }
 
 func (s *Intents) removeSpan(span command.Span) { s.removedSpans = append(s.removedSpans, span) }
 
-// Committed drops what was removed and reports whether there was anything.
+// Committed removes the intents that were scheduled for removal, and reports whether there were any.
 func (s *Intents) Committed() bool {
 	if len(s.removed) == 0 && len(s.removedSpans) == 0 {
 		return false
@@ -57,7 +59,7 @@ func (s *Intents) Committed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	removed := s.removed
-	if len(removed) > leafSize && s.count.Load() == int64(len(removed)+len(s.removedSpans)) { // nothing is left
+	if len(removed) > leafSize && s.count.Load() == int64(len(removed)+len(s.removedSpans)) { // all intents are being removed
 		s.objects, removed = ordered[int]{}, nil
 	}
 	for _, id := range removed {
@@ -83,13 +85,14 @@ func (s *Intents) Committed() bool {
 	return true
 }
 
-// Count is how many objects and ranges there are.
+// Count returns the number of object and range intents.
 func (s *Intents) Count() int64 { return s.count.Load() }
 
-// Added counts up with each that is added.
+// Added returns a counter that increases whenever an intent is added.
 func (s *Intents) Added() uint64 { return s.added.Load() }
 
-// List returns all that has an intent; false where that is more than most, or not only objects.
+// List returns the objects that have intents. It returns false if there are more than most, or if a range has an
+// intent.
 func (s *Intents) List(most int) (ids []object.ID, few bool) {
 	if s.count.Load() == 0 {
 		return nil, true
@@ -106,7 +109,7 @@ func (s *Intents) List(most int) (ids []object.ID, few bool) {
 	return ids, true
 }
 
-// reset drops all.
+// reset removes all intents.
 func (s *Intents) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,10 +118,12 @@ func (s *Intents) reset() {
 	s.count.Store(0)
 }
 
-// mostSpans are asked for one by one. Apply waits meanwhile, and nothing can end it.
+// maxCheckedSpans limits the spans that Overlaps checks individually. The check blocks Apply and cannot be
+// cancelled.
 const mostSpans = 1 << 13
 
-// Cover reports whether something of the targets or spans has an intent. Of very many spans, what lies between them counts, too.
+// Overlaps reports whether any of the targets or spans has an intent. If there are very many spans, the gaps
+// between them are checked as well.
 func (s *Intents) Cover(targets []command.Target, spans []command.Span) bool {
 	if s.count.Load() == 0 {
 		return false

@@ -8,21 +8,21 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Info tells of a lock, or of one that is waited for.
+// Info describes a lock that is held or waited for.
 type Info struct {
-	// Span is the range that is locked; [ID, ID+"\x00") for an object. Start and End
-	// are empty where everything is meant.
+	// Span is the locked range, or [ID, ID+"\x00") for an object. Start and End are empty for a lock on the whole
+	// partition.
 	Span        command.Span
-	Object      object.ID // empty where it is a range
+	Object      object.ID // empty for a range lock
 	Mode        command.LockMode
-	Transaction object.TransactionID // zero: a single command, which waits
+	Transaction object.TransactionID // zero for a waiting command outside any transaction
 	Waiting     bool
-	Command     object.CommandID // that waits
-	Since       uint64           // the log entry of it; 0 for a lock that is held
+	Command     object.CommandID // the waiting command, if Waiting is true
+	Since       uint64           // log index at which the command was queued; 0 for a held lock
 }
 
-// List lists at most limit locks that are held or waited for: first those of objects,
-// ascending, then those of ranges. It may be called at any time.
+// List returns up to limit locks that are held or waited for: object locks in ascending order, then range locks. It
+// may be called at any time.
 func (l *Table) List(limit int) []Info {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +67,8 @@ func (w *Waiter) info(i Info) Info {
 	return i
 }
 
-// WaitsFor adds to list whom a command in the queue waits for, up to so many. It may be called at any time.
+// WaitsFor appends to list the transactions that block w, until list has most elements. It may be called at any
+// time.
 func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, most int) []object.TransactionID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -81,19 +82,19 @@ func (l *Table) WaitsFor(w *Waiter, list []object.TransactionID, most int) []obj
 	return list
 }
 
-// Check looks for what must not be: a command in the queue that waits for nobody, after all that Next has given
-// was executed.
+// Check verifies that every queued command is blocked. This must hold after all commands returned by Next have been
+// executed.
 func (l *Table) Check() error {
 	for _, w := range l.waiters {
 		if !l.blocked(w) {
-			return fmt.Errorf("%T %v waits for nobody", w.Body, w.ID)
+			return fmt.Errorf("%T %v is queued but not blocked", w.Body, w.ID)
 		}
 	}
 	return nil
 }
 
-// Counts is what the table counts, for comparisons with one that was made anew.
+// DebugCounts formats the table's counters, so that tests can compare it with a table rebuilt from the store.
 func (l *Table) Counts() string {
-	return fmt.Sprintf("%d held of %d objects, %d intents of %d, %d who wait, %d of them moves, %d who may pass, %d wide, of %d bytes",
+	return fmt.Sprintf("%d locks held on %d objects, %d intents on %d objects, %d waiters (%d oracle commands, %d may skip the queue, %d with ranges), %d bytes queued",
 		l.held, l.objects.len(), l.Intents.Count(), l.Intents.objects.len(), len(l.waiters), l.moves, l.holding, len(l.wide), l.bytes)
 }

@@ -8,18 +8,17 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// requester is who wants a footprint.
+// requester describes the command that requests a LockSet.
 type requester struct {
-	id object.TransactionID // zero: none
-	// waits says that it is in the queue, at ticket. One that is not comes after all
-	// who are.
+	id object.TransactionID // zero if the command has no transaction
+	// queued is true if the command is in the queue, at position. A command that is not queued comes after all
+	// waiters.
 	waits  bool
 	ticket Ticket
-	// holds says that the transaction holds something here already. It passes those who
-	// wait: they may be waiting for it.
+	// holdsLocks is true if the transaction already holds a lock here. It then skips the queue, because the waiters
+	// may be waiting for it.
 	holds bool
-	// oracle says that it brings objects in or out, or changes what a table is. It passes
-	// those who wait.
+	// fromOracle is true if the command moves objects or changes a table. Such commands skip the queue.
 	oracle bool
 }
 
@@ -39,20 +38,20 @@ func (r *requester) passes(t *Holder) bool {
 	return t.Transaction == r.id && !r.id.IsZero()
 }
 
-// overtakes reports whether it does not matter to it who waits.
+// skipsQueue reports whether the requester ignores queued waiters and is blocked only by held locks.
 func (r *requester) overtakes() bool { return r.holds || r.oracle }
 
-// ahead reports whether a waiter comes before the requester.
+// isBehind reports whether w is ahead of the requester in the queue.
 func (r *requester) ahead(w *Waiter) bool { return !r.waits || w.Ticket.before(r.ticket) }
 
-// Obstacle is what a requester meets: a lock of a transaction, or another that waits
-// (By is zero then where it is a single command). ID is empty where it is a range.
+// Blocker is a held lock or an earlier waiter that blocks a request. By is zero for a waiter outside any
+// transaction. ID is empty if the conflict is between ranges.
 type Obstacle struct {
 	ID object.ID
 	By object.TransactionID
 }
 
-// visit calls each for what a footprint meets, until it returns false.
+// visitBlockers calls each for every blocker of f, until each returns false.
 func (l *Table) visit(f *Footprint, r *requester, each func(Obstacle) bool) bool {
 	if f.all && !l.visitAll(r, each) {
 		return false
@@ -95,7 +94,7 @@ func (l *Table) visitObject(o Object, r *requester, each func(Obstacle) bool) bo
 	return true
 }
 
-// visit is of one object.
+// visit calls each for the holders and earlier waiters of this object that block the request.
 func (lock *objectLock) visit(id object.ID, mode command.LockMode, r *requester, each func(Obstacle) bool) bool {
 	for _, h := range lock.holds {
 		if !compatible(h.mode, mode) && !r.passes(h.by) && !each(Obstacle{id, h.by.Transaction}) {
@@ -174,7 +173,7 @@ func (l *Table) visitAll(r *requester, each func(Obstacle) bool) bool {
 	return true
 }
 
-// allRanges yields the ranges that are held, ascending by table.
+// allRanges yields the held range locks in ascending table order.
 func (l *Table) allRanges(yield func(rangeHold) bool) {
 	for _, table := range slices.Sorted(maps.Keys(l.ranges)) {
 		for _, h := range l.ranges[table] {
@@ -185,13 +184,13 @@ func (l *Table) allRanges(yield func(rangeHold) bool) {
 	}
 }
 
-// Meets returns the first obstacle of a command that does not wait yet. f is its footprint.
+// FindBlocker returns the first blocker of a command that is not queued yet. f is the command's lock set.
 func (l *Table) Meets(f *Footprint, body command.Body) (first Obstacle, blocked bool) {
 	r := l.requester(body)
 	return l.meets(f, &r)
 }
 
-// meets returns the first obstacle.
+// firstBlocker returns the first blocker of a request.
 func (l *Table) meets(f *Footprint, r *requester) (first Obstacle, blocked bool) {
 	l.visit(f, r, func(o Obstacle) bool {
 		first, blocked = o, true

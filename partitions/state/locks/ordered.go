@@ -7,14 +7,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// ordered is a map by object id that can be walked through in order: a tree of two
-// levels, of which an operation moves one leaf. The zero value is empty.
+// orderedMap is a map keyed by object id that supports iteration in key order. It is a two-level tree, so an update
+// shifts the elements of only one leaf. The zero value is an empty map.
 type ordered[V any] struct {
-	leaves []*leaf[V] // none is empty
+	leaves []*leaf[V] // no leaf is empty unless the whole map is
 	size   int
 }
 
-// leafSize is when a leaf is divided.
+// leafSize is the size above which a leaf is split.
 const leafSize = 256
 
 type leaf[V any] struct {
@@ -24,7 +24,7 @@ type leaf[V any] struct {
 
 func (o *ordered[V]) len() int { return o.size }
 
-// find returns the leaf whose ids an id is among, or would be.
+// find returns the index of the leaf that contains id or would contain it.
 func (o *ordered[V]) find(id object.ID) int {
 	low, high := 0, len(o.leaves)
 	for low+1 < high {
@@ -94,8 +94,8 @@ func (o *ordered[V]) remove(id object.ID) {
 	}
 }
 
-// ascend calls each from an id on until it returns false. The map must not be changed
-// meanwhile.
+// ascend calls each for the elements starting at from, until each returns false. The map must not be modified
+// during the iteration.
 func (o *ordered[V]) ascend(from object.ID, each func(object.ID, V) bool) {
 	if o.size == 0 {
 		return

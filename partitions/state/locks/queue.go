@@ -8,32 +8,31 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// queue holds the commands that met a lock, in log order. One may be executed when it
-// meets no lock any more, and nobody who waits before it needs what it needs: so
-// nobody is overtaken by who came later.
+// waitQueue holds the commands that are blocked by locks, in log order. A command may run when it conflicts neither
+// with a held lock nor with an earlier waiter, so later commands do not overtake it.
 type queue struct {
-	waiters []*Waiter // in order
-	wide    []*Waiter // those whose footprint is more than objects, in order
+	waiters []*Waiter // in queue order
+	wide    []*Waiter // waiters that need a range or the whole partition, in queue order
 	byID    map[object.CommandID]*Waiter
 	bytes   int
-	moves   int // of waiters: neither Write nor Prepare
-	// holding counts the waiters who pass others who wait: those whose transaction may hold
-	// something here, and moves.
+	moves   int // number of waiters that are oracle commands
+	// queueSkippers counts the waiters that may skip the queue: moves, and commands whose transaction may already
+	// hold locks here.
 	holding int
-	sweep   sweep // those to be looked at
+	sweep   sweep // waiters that Next must recheck
 }
 
-// maxQueued and maxQueuedBytes bound the commands that wait; beyond, they are refused
-// as Busy. Moves and schema commands, which the oracle sends one after another, have
-// some room of their own. These bounds are part of the meaning of logs.
+// maxQueued and maxQueuedBytes limit the waiting commands. Beyond them, commands are rejected with command.Busy.
+// Moves and schema commands, which the oracle sends sequentially, have a separate quota. Changing these limits
+// would change the result of replaying existing logs.
 const (
 	maxQueued      = 8192
 	maxQueuedMoves = 1024
 	maxQueuedBytes = 64 << 20
 )
 
-// Ticket is a place in the queue: the log entry that brought the command, and its
-// number in it. Smaller ones came first.
+// QueuePosition is a command's position in the queue: the index of its log entry and its number within that entry.
+// Smaller positions come first.
 type Ticket struct {
 	Index  uint64
 	Number uint32
@@ -48,13 +47,13 @@ type Waiter struct {
 	Ticket      Ticket
 	ID          object.CommandID
 	Body        command.Body
-	Transaction object.TransactionID // of a Prepare
+	Transaction object.TransactionID // set only for a Prepare
 	bytes       int
 	print       Footprint
-	swept       bool // it is in the sweep under way
+	swept       bool // the waiter is in the candidates heap
 }
 
-// isMove reports whether a command is one that the oracle sends.
+// isOracleCommand reports whether a command is one that the oracle sends: a move or a schema command.
 func isMove(body command.Body) bool {
 	switch body.(type) {
 	case *command.Write, *command.Prepare:
@@ -63,8 +62,8 @@ func isMove(body command.Body) bool {
 	return true
 }
 
-// mayPass reports whether a command may pass others who wait: it moves objects, or its
-// transaction may have locks already.
+// maySkipQueue reports whether a command may overtake other waiters, because it moves objects or its transaction
+// may already hold locks.
 func mayPass(body command.Body) bool {
 	switch b := body.(type) {
 	case *command.Prepare:
@@ -85,7 +84,7 @@ func byTicket(a, b *Waiter) int {
 	return 0
 }
 
-// Room reports whether one more command may wait, of so many bytes.
+// CanEnqueue reports whether the queue has capacity for a command of the given size.
 func (l *Table) Room(body command.Body, bytes int) bool {
 	if isMove(body) {
 		return l.moves < maxQueuedMoves
@@ -93,20 +92,20 @@ func (l *Table) Room(body command.Body, bytes int) bool {
 	return len(l.waiters)-l.moves < maxQueued && l.bytes+bytes <= maxQueuedBytes
 }
 
-// Waits reports whether a command is in the queue.
+// IsQueued reports whether a command is in the queue.
 func (l *Table) Waits(id object.CommandID) bool { return len(l.waiters) > 0 && l.byID[id] != nil }
 
-// Waiter returns a command in the queue; nil: it is not there.
+// Waiter returns the queued command with the given id, or nil if there is none.
 func (l *Table) Waiter(id object.CommandID) *Waiter { return l.byID[id] }
 
-// Waiters returns the commands in the queue, in order. It may be called at any time.
+// Waiters returns the queued commands in order. It may be called at any time.
 func (l *Table) Waiters() []*Waiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.waiters)
 }
 
-// Enter puts a command at the end of the queue. It has to be whole until it leaves.
+// Enqueue appends a command to the queue. The command's memory must stay valid until it is dequeued.
 func (l *Table) Enter(t Ticket, c *command.Command, bytes int) {
 	w := &Waiter{Ticket: t, ID: c.ID, Body: c.Body, bytes: bytes}
 	w.print.Of(c.Body)
@@ -129,7 +128,7 @@ func (l *Table) Enter(t Ticket, c *command.Command, bytes int) {
 	}
 	for _, o := range w.print.Objects {
 		lock := l.lock(o.ID)
-		if n := len(lock.waiting); n > 0 && lock.waiting[n-1].w == w { // named twice
+		if n := len(lock.waiting); n > 0 && lock.waiting[n-1].w == w { // the command lists this object twice
 			lock.waiting[n-1].mode = max(lock.waiting[n-1].mode, o.Mode)
 			continue
 		}
@@ -137,7 +136,7 @@ func (l *Table) Enter(t Ticket, c *command.Command, bytes int) {
 	}
 }
 
-// Leave takes a command out of the queue. Those behind it are looked at by Next.
+// Dequeue removes a command from the queue. Next will recheck the waiters behind it.
 func (l *Table) Leave(w *Waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -156,7 +155,7 @@ func (l *Table) Leave(w *Waiter) {
 	}
 }
 
-// leave is Leave for who looks at nobody. mu is held.
+// removeWaiter is like Dequeue but schedules no waiters for rechecking. The caller holds mu.
 func (l *Table) leave(w *Waiter) {
 	if i, found := slices.BinarySearchFunc(l.waiters, w, byTicket); found {
 		l.waiters = slices.Delete(l.waiters, i, i+1)
@@ -189,7 +188,7 @@ func (l *Table) leave(w *Waiter) {
 	}
 }
 
-// behind returns the first that waits for an object after a ticket.
+// nextWaiterAfter returns the first waiter for this object after position t, or nil.
 func (lock *objectLock) behind(t Ticket) *Waiter {
 	for _, w := range lock.waiting {
 		if t.before(w.w.Ticket) {
@@ -205,8 +204,8 @@ func (l *Table) considerWide() {
 	}
 }
 
-// considerOwn has the sweep look at the commands of a transaction that has begun to hold
-// something: they pass others who wait from now on.
+// addTransactionCandidates schedules a recheck of a transaction's queued commands after it acquires its first lock,
+// because they now skip the queue.
 func (l *Table) considerOwn(id object.TransactionID) {
 	for _, w := range l.waiters {
 		if w.Transaction == id {
@@ -215,7 +214,7 @@ func (l *Table) considerOwn(id object.TransactionID) {
 	}
 }
 
-// consider has the sweep look at a waiter.
+// addCandidate schedules w to be rechecked by Next. w may be nil.
 func (l *Table) consider(w *Waiter) {
 	if w != nil && !w.swept {
 		w.swept = true
@@ -223,18 +222,18 @@ func (l *Table) consider(w *Waiter) {
 	}
 }
 
-// Next returns the next command that may be executed since locks were given up or commands have left the queue, in
-// the order of the queue; nil: there is none. It is to be executed, and to leave the queue then.
+// Next returns the next command, in queue order, that can run now that locks were released or commands were
+// dequeued. It returns nil if there is none. The caller must execute the command and then dequeue it.
 //
-// Looked at are the first who wait for what was given up; one after another who waits
-// behind one that was looked at, if that was executed or both only read. Whoever is
-// left out waits behind somebody who still waits.
+// Next checks only candidates. The first waiter for each released lock is a candidate. The waiter behind a
+// candidate becomes one if the candidate was executed or only reads. Every waiter that is not checked is behind a
+// command that is still blocked.
 func (l *Table) Next() *Waiter {
 	for len(l.sweep) > 0 {
 		w := heap.Pop(&l.sweep).(*Waiter)
 		w.swept = false
 		if l.byID[w.ID] != w {
-			continue // executed, or withdrawn, meanwhile
+			continue // already executed or cancelled
 		}
 		if !l.blocked(w) {
 			return w
@@ -244,7 +243,7 @@ func (l *Table) Next() *Waiter {
 	return nil
 }
 
-// blocked reports whether a command in the queue has to wait on.
+// blocked reports whether a queued command must keep waiting.
 func (l *Table) blocked(w *Waiter) bool {
 	r := l.requesterOf(w)
 	_, blocked := l.meets(&w.print, &r)
@@ -257,7 +256,7 @@ func (l *Table) requesterOf(w *Waiter) requester {
 	return r
 }
 
-// considerBehind looks at those who may pass a waiter that goes on waiting.
+// addCandidatesBehind schedules a recheck of the waiters that may overtake w, which remains blocked.
 func (l *Table) considerBehind(w *Waiter) {
 	for _, o := range w.print.Objects {
 		if o.Mode != command.LockShared && l.holding == 0 {
@@ -269,22 +268,22 @@ func (l *Table) considerBehind(w *Waiter) {
 	}
 }
 
-// sweep is a heap of waiters, the first in the queue on top.
+// waiterHeap is a min-heap of waiters, ordered by queue position.
 type sweep []*Waiter
 
-// Len is of heap.Interface.
+// Len implements heap.Interface.
 func (s sweep) Len() int { return len(s) }
 
-// Less is of heap.Interface.
+// Less implements heap.Interface.
 func (s sweep) Less(i, j int) bool { return s[i].Ticket.before(s[j].Ticket) }
 
-// Swap is of heap.Interface.
+// Swap implements heap.Interface.
 func (s sweep) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
 
-// Push is of heap.Interface.
+// Push implements heap.Interface.
 func (s *sweep) Push(x any) { *s = append(*s, x.(*Waiter)) }
 
-// Pop is of heap.Interface.
+// Pop implements heap.Interface.
 func (s *sweep) Pop() any {
 	last := len(*s) - 1
 	w := (*s)[last]

@@ -9,36 +9,36 @@ import (
 	"github.com/ssmr/ssmr/internal/planted"
 )
 
-// Table is who holds what, and who waits for it. The goroutine that applies owns it: it changes it under mu,
-// for those who list, and reads it without.
+// Table tracks the held locks and their waiters. The apply goroutine owns it and reads it without locking, but
+// modifies it under mu so that other goroutines can list it.
 type Table struct {
-	// Intents are what is locked exclusively, for those who read.
+	// Intents exposes the exclusive locks to readers.
 	Intents Intents
 
 	mu      sync.Mutex
 	holders map[object.TransactionID]*Holder
-	objects ordered[*objectLock]           // that are held or waited for
-	ranges  map[object.TableID][]rangeHold // that are held, by the table of their start
-	spare   []*objectLock                  // empty, to be used again
-	held    int                            // objects and ranges, each once for each transaction
+	objects ordered[*objectLock]           // objects that are locked or waited for
+	ranges  map[object.TableID][]rangeHold // held range locks, by the table of their start key
+	spare   []*objectLock                  // free list
+	held    int                            // number of held locks, counted once per holder
 	queue
 }
 
-// Holder is a transaction that has locks, or may get some.
+// Holder is a transaction that holds locks or may acquire some.
 type Holder struct {
 	Transaction object.TransactionID
-	Objects     []object.ID // in the order in which they were locked
+	Objects     []object.ID // in acquisition order
 	Ranges      []Range
 }
 
-// Count is how many objects and ranges it has.
+// Count returns the number of object and range locks that h holds.
 func (h *Holder) Count() int { return len(h.Objects) + len(h.Ranges) }
 
-// objectLock is an object that is held, waited for, or both.
+// objectLock lists the holders and waiters of one object.
 type objectLock struct {
 	holds   []hold
-	waiting []waiting // in the order of the queue
-	room    [1]hold   // for holds: most often there is one
+	waiting []waiting // in queue order
+	room    [1]hold   // backs holds in the common case of one holder
 }
 
 type hold struct {
@@ -56,7 +56,7 @@ type rangeHold struct {
 	Range
 }
 
-// maxSpareLocks bounds the locks that are kept to be used again, and what those keep.
+// maxSpareLocks limits the length of the free list, and the slice capacity that a lock on it may retain.
 const maxSpareLocks = 256
 
 // Reset empties the table.
@@ -69,19 +69,19 @@ func (l *Table) Reset() {
 	l.queue = queue{byID: make(map[object.CommandID]*Waiter)}
 }
 
-// Idle reports whether nothing is held and nobody waits, so that no command has to look
-// any further.
+// Idle reports whether no locks are held and no commands wait, so that commands can skip conflict checks.
 func (l *Table) Idle() bool { return l.held == 0 && len(l.waiters) == 0 }
 
-// Held counts the objects and ranges that are held, each once for each transaction.
+// Held returns the number of held object and range locks, counted once per holder.
 func (l *Table) Held() int { return l.held }
 
-// compatible reports whether two may have the same at once.
+// compatible reports whether two transactions may hold a lock in these modes at the same time.
 func compatible(a, b command.LockMode) bool {
 	return a == command.LockShared && b == command.LockShared
 }
 
-// Holds reports whether a transaction may have an object: it is locked, or the transaction has ranges.
+// MayHold reports whether a transaction may hold a lock on an object. It is true if the transaction has locked that
+// object or any range.
 func (l *Table) Holds(by *Holder, id object.ID) bool {
 	if len(by.Ranges) > 0 {
 		return true
@@ -90,10 +90,10 @@ func (l *Table) Holds(by *Holder, id object.ID) bool {
 	return found && slices.ContainsFunc(lock.holds, func(h hold) bool { return h.by == by })
 }
 
-// alone reports whether nobody but a transaction holds anything or waits.
+// isSoleUser reports whether all held locks belong to the given holder and no command waits.
 func (l *Table) alone(by *Holder) bool { return len(l.waiters) == 0 && l.held == by.Count() }
 
-// Acquire gives a transaction what is in a footprint. What it had not, or not so, is added to fresh.
+// Acquire grants a transaction the locks in f. Locks that are new or upgraded are appended to fresh.
 func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,7 +111,7 @@ func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
 	for _, s := range f.Ranges {
 		table := s.Start.Table()
 		if slices.Contains(l.ranges[table], rangeHold{by, s}) {
-			continue // of the part before
+			continue // acquired by an earlier command of the transaction
 		}
 		l.ranges[table] = append(l.ranges[table], rangeHold{by, s})
 		by.Ranges = append(by.Ranges, s)
@@ -129,8 +129,8 @@ func (l *Table) Acquire(by *Holder, f, fresh *Footprint) {
 	}
 }
 
-// hold gives a transaction an object and reports whether that is more than it had. mu
-// is held.
+// grantObject grants a transaction an object lock. It returns the previous mode and whether the lock is new or
+// upgraded. The caller holds mu.
 func (l *Table) hold(by *Holder, o Object) (was command.LockMode, more bool) {
 	lock := l.lock(o.ID)
 	for i := range lock.holds {
@@ -146,7 +146,7 @@ func (l *Table) hold(by *Holder, o Object) (was command.LockMode, more bool) {
 	return 0, true
 }
 
-// Release gives up all that a transaction holds. Those who waited for it are looked at by Next.
+// Release releases all locks of a transaction. Next will recheck their waiters.
 func (l *Table) Release(by *Holder) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,7 +154,7 @@ func (l *Table) Release(by *Holder) {
 		l.considerWide()
 	}
 	objects := by.Objects
-	if len(objects) > leafSize && l.alone(by) && !planted.Is(planted.LostRelease) { // it is much faster to drop all at once
+	if len(objects) > leafSize && l.alone(by) && !planted.Is(planted.LostRelease) { // dropping the whole map is much faster
 		l.objects.ascend("", func(id object.ID, lock *objectLock) bool {
 			if lock.holds[0].mode == command.LockExclusive {
 				l.Intents.remove(id)
@@ -185,8 +185,8 @@ func (l *Table) Release(by *Holder) {
 	by.Objects, by.Ranges = nil, nil
 }
 
-// ReleaseFirst gives up as many objects as there is room for, in the order in which they were locked, or all that a
-// transaction holds where that is as fast. It returns how many objects it has left.
+// ReleaseFirst releases up to *room object locks in acquisition order, and deducts them from *room. It releases all
+// of the transaction's locks if that is equally fast. It returns the number of object locks still held.
 func (l *Table) ReleaseFirst(by *Holder, room *int) (left int) {
 	if n := len(by.Objects); n <= *room || l.alone(by) {
 		*room = max(*room-n, 0)
@@ -198,7 +198,7 @@ func (l *Table) ReleaseFirst(by *Holder, room *int) (left int) {
 	return len(by.Objects)
 }
 
-// ReleaseObjects gives up the first n objects that a transaction holds.
+// ReleaseObjects releases the first n object locks of a transaction.
 func (l *Table) ReleaseObjects(by *Holder, n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -207,7 +207,7 @@ func (l *Table) ReleaseObjects(by *Holder, n int) {
 	by.Objects = by.Objects[n:]
 }
 
-// releaseObjects takes objects from a transaction. mu is held.
+// releaseObjects releases a transaction's locks on the given objects. The caller holds mu.
 func (l *Table) releaseObjects(by *Holder, objects []object.ID) {
 	for _, id := range objects {
 		if planted.Is(planted.LostRelease) && by.Transaction.Sequence%32 == 0 {
@@ -227,7 +227,7 @@ func (l *Table) releaseObjects(by *Holder, objects []object.ID) {
 	}
 }
 
-// drop takes an object from a transaction and returns how it held it. mu is held.
+// drop removes a transaction's hold on an object and returns its mode. The caller holds mu.
 func (l *Table) drop(by *Holder, id object.ID) (mode command.LockMode, lock *objectLock) {
 	lock, found := l.objects.get(id)
 	if !found {
@@ -243,7 +243,7 @@ func (l *Table) drop(by *Holder, id object.ID) (mode command.LockMode, lock *obj
 	return 0, lock
 }
 
-// lock returns the lock of an object, to be changed.
+// lock returns the objectLock for id, creating it if necessary.
 func (l *Table) lock(id object.ID) *objectLock {
 	lock, found := l.objects.get(id)
 	if found {
@@ -259,7 +259,7 @@ func (l *Table) lock(id object.ID) *objectLock {
 	return lock
 }
 
-// tidy drops the lock of an object that nobody wants any more.
+// dropIfUnused removes an objectLock that has neither holders nor waiters.
 func (l *Table) tidy(id object.ID, lock *objectLock) {
 	if len(lock.holds)+len(lock.waiting) == 0 {
 		l.objects.remove(id)

@@ -10,48 +10,47 @@ import (
 
 const (
 	cacheShards = 32
-	// noTicket is the ticket of a miss that must not be filled.
+	// noTicket is returned for a cache miss that must not be filled.
 	noTicket = ^uint64(0)
 )
 
-// Cache keeps objects that reads or commands have found in the store, one by one, so that
-// the next who wants one need not look there. Readers use it beside the goroutine that
-// applies. What it says of an object is at every moment what the store says (Get), and to
-// that goroutine what store and batch say together (Newest):
+// Cache holds individual objects that reads or commands have found in the store. Readers use it concurrently with
+// the apply goroutine. Get always agrees with the store. GetUncommitted, which is for the apply goroutine, agrees
+// with the store plus the current batch. Two rules ensure this:
 //
-//   - An object that an entry writes is taken out before the entry's batch can be
-//     committed; what is written is put in when it was (Committed), if the command had read
-//     the object or there is room. Meanwhile readers ask the store.
-//   - What a reader has read is put in only if nothing of the shard was written since
-//     before it was read (the ticket).
+//   - An object that a log entry writes is removed before the entry's batch can be committed. The new value is
+//     inserted after the commit (see Committed), if the command had read the object or there is free capacity. In
+//     between, readers use the store.
+//   - A value that a reader has read is inserted only if its shard has had no write since before the read. The
+//     ticket returned by Get checks this.
 type Cache struct {
 	seed    maphash.Seed
 	shards  [cacheShards]cacheShard
-	written []object.ID // since the last commit; of the goroutine that applies
-	paused  bool        // all shards are; of the goroutine that applies
-	unseen  bool        // see Unseen; of the goroutine that applies
+	written []object.ID // ids written since the last commit; owned by the apply goroutine
+	paused  bool        // all shards are paused; owned by the apply goroutine
+	unseen  bool        // see NoteUntrackedWrites; owned by the apply goroutine
 
-	tail       Tail // room for WriteTail
-	tailCopies int  // by WriteTail, since the last commit
+	tail       Tail // scratch buffer for WriteTail
+	tailCopies int  // tails copied by WriteTail since the last commit
 }
 
 type cacheShard struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	writes  uint64
-	paused  bool // nothing is told, or taken in
+	paused  bool // lookups miss and fills are ignored
 	writing map[object.ID]written
 	objects recent
 }
 
-// written is what becomes of an object with the next commit.
+// pendingWrite is the value that an object will have after the next commit.
 type written struct {
-	id      object.ID // beside the row; see copied
+	id      object.ID // shares an allocation with the row; see copyContiguous
 	record  Record
 	present bool
-	known   bool // the record is
+	known   bool // record and present are valid
 }
 
-// Reset empties the cache, and bounds the bytes that it keeps.
+// Reset empties the cache and sets its size limit in bytes.
 func (c *Cache) Reset(limit int) {
 	if c.seed == (maphash.Seed{}) {
 		c.seed = maphash.MakeSeed()
@@ -71,8 +70,7 @@ func (c *Cache) shard(id object.ID) *cacheShard {
 	return &c.shards[maphash.String(c.seed, string(id))%cacheShards]
 }
 
-// Get returns an object; its row must not be changed. The ticket is for put, where it
-// is not found.
+// Get returns a cached object. The caller must not modify its row. On a miss, pass the ticket to put.
 func (c *Cache) Get(id object.ID) (r Record, found bool, ticket uint64) {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -91,7 +89,7 @@ func (c *Cache) Get(id object.ID) (r Record, found bool, ticket uint64) {
 	return Record{}, false, s.writes
 }
 
-// RowBytes is the size of an object's row, as far as that is known here; else 0.
+// RowBytes returns the size of an object's row, or 0 if the object is not cached.
 func (c *Cache) RowBytes(id object.ID) int {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -100,15 +98,16 @@ func (c *Cache) RowBytes(id object.ID) int {
 	return r.RowBytes()
 }
 
-// copied returns copies of an id and a row that lie side by side: who has compared the id has the row in the
-// processor's cache.
+// copyContiguous copies an id and a row into one allocation, so that comparing the id brings the row into the CPU
+// cache.
 func copied(id object.ID, r Record) (object.ID, Record) {
 	both := append(append(make([]byte, 0, len(id)+len(r.Row)), id...), r.Row...)
 	r.Row = both[len(id):]
 	return object.ID(unsafe.String(unsafe.SliceData(both), len(id))), r
 }
 
-// put takes in what the store said after the get that gave the ticket.
+// put caches a record that was read from the store after Get returned the ticket. It does nothing if the ticket is
+// stale.
 func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	if ticket == noTicket {
 		return
@@ -121,8 +120,9 @@ func (c *Cache) put(id object.ID, r Record, ticket uint64) {
 	}
 }
 
-// Newest returns an object with what was written since the last commit, or the beginning of a large one; its
-// row must not be changed. It belongs to the goroutine that applies, as does all that follows.
+// GetUncommitted returns an object, including writes since the last commit. For a large object it may return only a
+// prefix of the row. The caller must not modify the row. This method and those below may be called only on the
+// apply goroutine.
 func (c *Cache) Newest(id object.ID) (r Record, found bool) {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -138,8 +138,8 @@ func (c *Cache) Newest(id object.ID) (r Record, found bool) {
 	return s.objects.get(id)
 }
 
-// Keep takes in what the batch said of an object after newest has not found it. The row
-// becomes the cache's.
+// Fill caches a record that was read from the batch after GetUncommitted missed. The cache takes ownership of the
+// row.
 func (c *Cache) Keep(id object.ID, r Record) {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -151,12 +151,12 @@ func (c *Cache) Keep(id object.ID, r Record) {
 	}
 }
 
-// Unseen says that an entry writes objects which were not there, and that Write is not told of: what the batch says of an
-// object may be one of them, and is not for readers yet.
+// NoteUntrackedWrites declares that the current log entry creates objects without calling Write. Until the commit,
+// Fill does not expose records to readers, because they may be such uncommitted objects.
 func (c *Cache) Unseen() { c.unseen = true }
 
-// Write says that an entry writes an object. What becomes of it is kept if it was kept
-// before, or nothing is thrown out for it; the row is copied.
+// Write notifies the cache that the current log entry writes an object. The new value is cached if the object was
+// cached before or if nothing has to be evicted for it. The row is copied.
 func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	s := c.shard(id)
 	s.mu.Lock()
@@ -175,8 +175,8 @@ func (c *Cache) Write(id object.ID, r Record, present, kept bool) {
 	}
 }
 
-// Pause empties the cache, and keeps it empty for readers until the entry is committed: it
-// writes objects unseen.
+// Pause empties the cache and keeps it empty for readers until the current log entry is committed. It is for
+// entries that change objects without calling Write.
 func (c *Cache) Pause() {
 	c.paused = true
 	for i := range c.shards {
@@ -192,7 +192,7 @@ func (c *Cache) Pause() {
 	}
 }
 
-// Committed says that the store has what was written.
+// Committed notifies the cache that the batch was committed, and makes the pending writes visible to readers.
 func (c *Cache) Committed() {
 	for i, id := range c.written {
 		s := c.shard(id)

@@ -1,13 +1,14 @@
-// Package objects finds the objects that somebody sees who reads a partition: by their ids, or in the order of these.
+// Package objects provides a reader's view of the objects in a partition, by point lookup or in key order.
 //
-// Most often that is what is stored. Where transactions or moves are under way, it is more: a State has the places of what
-// these have written as layers, and an object in one of them stands for the one that is stored, or for one that is not. Rows of
-// a large group that lives elsewhere, and of a load that is not committed, are stored, and Hidden.
+// Usually a reader sees just the stored objects. While transactions or moves are in flight, a LayeredView adds
+// their data as layers: an object in a layer can override a stored object or supply a missing one. Some stored rows
+// are invisible (HiddenSpans): copies of a large placement group that another partition owns, and rows of an
+// uncommitted bulk load.
 //
-//	s := objects.State{Store: objects.Store{Reader: snapshot}}
-//	r, found, err := s.Object(id)
-//	w, err := s.Walk(span, false) // w.Next, w.ID, w.Record, w.Close
+//	v := objects.LayeredView{Store: objects.Store{Reader: snapshot}}
+//	r, found, err := v.Object(id)
+//	it, err := v.Walk(span, false) // it.Next, it.ID, it.Record, it.Close
 //
-// Objects that are looked up again and again are in a Cache, which is told of all that is written. It also keeps the
-// last objects of groups that are read from their ends: a Tail.
+// A Cache holds frequently used objects, and must be notified of every write. It also holds the last rows of
+// placement groups that are read in descending order; see SpanTail.
 package objects

@@ -9,16 +9,16 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Hidden is where objects are stored that are not the partition's: copies of groups that live elsewhere, and loads that are
-// not committed. The spans are ascending, and do not overlap. It is never changed.
+// HiddenSpans lists key spans whose objects are stored but invisible: copies of placement groups that another
+// partition owns, and uncommitted bulk loads. The spans are sorted and do not overlap. The list is immutable.
 type Hidden []HiddenSpan
 
-// HiddenSpan is what one table has of such a group, or of a load.
+// HiddenSpan is the part of one table that belongs to a hidden placement group copy or to an uncommitted bulk load.
 type HiddenSpan struct {
 	command.Span
-	// Load is the transaction that has written the objects; zero for a group.
+	// BulkLoadTxn is the transaction that wrote the objects. It is zero for a placement group.
 	Load object.TransactionID
-	// Left is the move by which the group has left; 0 where it has not lived here.
+	// DepartedBy is the move that took the placement group away, or 0 if this partition did not own it before.
 	Left object.LocationVersion
 }
 
@@ -32,13 +32,13 @@ func (h Hidden) find(id object.ID) *HiddenSpan {
 	return nil
 }
 
-// In returns the spans that overlap one.
+// Overlapping returns the hidden spans that overlap s.
 func (h Hidden) In(s command.Span) Hidden {
 	h = h[sort.Search(len(h), func(i int) bool { return s.Start < h[i].End }):]
 	return h[:sort.Search(len(h), func(i int) bool { return s.End <= h[i].Start })]
 }
 
-// Except leaves out what some transactions have loaded, and what has left by some moves.
+// Except returns h without the spans that belong to the given bulk load transactions and moves.
 func (h Hidden) Except(loads []object.TransactionID, moves []object.LocationVersion) Hidden {
 	if len(h) == 0 || len(loads)+len(moves) == 0 {
 		return h
@@ -46,8 +46,8 @@ func (h Hidden) Except(loads []object.TransactionID, moves []object.LocationVers
 	return slices.DeleteFunc(slices.Clone(h), func(s HiddenSpan) bool { return slices.Contains(loads, s.Load) || slices.Contains(moves, s.Left) })
 }
 
-// Skip moves an iterator over stored objects, which is at one, on to the first that is not hidden. It reports whether
-// there is one.
+// Skip advances a valid iterator over stored objects until it is at an object that is not hidden. It reports
+// whether there is one.
 func (h Hidden) Skip(it *storage.Iterator, reverse bool) bool {
 	for ok := true; ok; {
 		s := h.find(object.ID(it.Key()[1:]))

@@ -8,25 +8,25 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// mergeIterator merges the same span of ids in several layers, in the direction of a walk.
-// It has one iterator, and keeps one id of each.
+// mergeIterator merges the same span of ids from several layers, forwards or backwards. It uses a single storage
+// iterator and remembers only the next id of each layer.
 type mergeIterator struct {
 	it      *storage.Iterator
 	reverse bool
-	heads   []*mergeInput // a heap
-	on      *mergeInput   // the iterator is on the head of this one; nil: of none
+	heads   []*mergeInput // heap of the inputs that have ids left
+	on      *mergeInput   // the input whose next id the iterator is at, or nil
 	key     []byte
 }
 
 type mergeInput struct {
 	*Layer
-	lower []byte // of its keys
+	lower []byte // lower bound of the input's keys
 	upper []byte
-	rank  int    // of equal ids the one of the least rank is first
-	id    []byte // its first id that is left
+	rank  int    // for equal ids, the lowest rank comes first
+	id    []byte // the input's next id
 }
 
-// start finds the heads.
+// start positions each layer at its first id in span.
 func (s *mergeIterator) start(r storage.Reader, layers []Layer, span command.Span, reverse bool) (err error) {
 	s.reverse = reverse
 	if len(layers) == 0 {
@@ -57,7 +57,7 @@ func (s *mergeIterator) start(r storage.Reader, layers []Layer, span command.Spa
 	return nil
 }
 
-// arrive takes the key that the iterator is on for the head of a mergeInput, if it is in it.
+// loadHead makes the iterator's current key the next id of t. It returns false if the key is outside t's bounds.
 func (s *mergeIterator) arrive(t *mergeInput, ok bool) bool {
 	s.on = nil
 	if !ok {
@@ -72,10 +72,10 @@ func (s *mergeIterator) arrive(t *mergeInput, ok bool) bool {
 	return true
 }
 
-// at reports whether the first id that is left is this one.
+// at reports whether id is the next id in the merged order.
 func (s *mergeIterator) at(id []byte) bool { return len(s.heads) > 0 && bytes.Equal(s.heads[0].id, id) }
 
-// record returns what the first id has. It is valid until advance.
+// record returns the record for the next id. It is valid until advance is called.
 func (s *mergeIterator) record() (r Record, present bool, err error) {
 	if err := s.seekFirst(); err != nil {
 		return r, false, err
@@ -87,7 +87,7 @@ func (s *mergeIterator) record() (r Record, present bool, err error) {
 	return s.heads[0].Decode(value)
 }
 
-// seekFirst brings the iterator to the first id.
+// seekFirst positions the storage iterator at the next id in the merged order.
 func (s *mergeIterator) seekFirst() error {
 	t := s.heads[0]
 	if s.on == t {
@@ -104,7 +104,7 @@ func (s *mergeIterator) seekFirst() error {
 	return nil
 }
 
-// advance takes the first id away.
+// advance consumes the next id.
 func (s *mergeIterator) advance() error {
 	if err := s.seekFirst(); err != nil {
 		return err
@@ -130,10 +130,10 @@ func (s *mergeIterator) close() error {
 	return s.it.Close()
 }
 
-// Len is of heap.Interface.
+// Len implements heap.Interface.
 func (s *mergeIterator) Len() int { return len(s.heads) }
 
-// Less is of heap.Interface: the first id of the direction is on top.
+// Less implements heap.Interface. The next id in scan direction is on top.
 func (s *mergeIterator) Less(i, j int) bool {
 	c := bytes.Compare(s.heads[i].id, s.heads[j].id)
 	if c == 0 {
@@ -142,13 +142,13 @@ func (s *mergeIterator) Less(i, j int) bool {
 	return (c < 0) != s.reverse
 }
 
-// Swap is of heap.Interface.
+// Swap implements heap.Interface.
 func (s *mergeIterator) Swap(i, j int) { s.heads[i], s.heads[j] = s.heads[j], s.heads[i] }
 
-// Push is of heap.Interface.
+// Push implements heap.Interface.
 func (s *mergeIterator) Push(x any) { s.heads = append(s.heads, x.(*mergeInput)) }
 
-// Pop is of heap.Interface.
+// Pop implements heap.Interface.
 func (s *mergeIterator) Pop() any {
 	last := len(s.heads) - 1
 	t := s.heads[last]

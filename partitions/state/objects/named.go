@@ -10,13 +10,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Named is an object that a look-up has found.
+// IndexMatch is an object that an index lookup has found.
 type Named struct {
 	ID  object.ID
-	Row []byte // what the read needs of it; nil: it is to be looked up
+	Row []byte // the needed columns, built from the index entry; nil if the object must be read
 }
 
-// Only has walks leave out all stored objects but some. It spends of m, and so do these walks for objects that are not there.
+// RestrictTo makes iterators skip all stored objects except those in list. Sorting the list is charged to m, and so
+// are later seeks for objects that do not exist.
 func (s *State) Only(m datum.Meter, list []Named) error {
 	compare := func(a, b Named) int { return strings.Compare(string(a.ID), string(b.ID)) }
 	if len(list) <= 1<<12 {
@@ -28,10 +29,10 @@ func (s *State) Only(m datum.Meter, list []Named) error {
 	return nil
 }
 
-// Widen ends that.
+// ClearRestriction undoes RestrictTo.
 func (s *State) Widen() { s.narrowed, s.named = nil, nil }
 
-// namedIn are those of named in a span.
+// matchesIn returns the index matches that lie in span.
 func (s *State) namedIn(span command.Span) []Named {
 	compare := func(n Named, id object.ID) int { return strings.Compare(string(n.ID), string(id)) }
 	from, _ := slices.BinarySearchFunc(s.named, span.Start, compare)
@@ -39,7 +40,8 @@ func (s *State) namedIn(span command.Span) []Named {
 	return s.named[from:max(from, to)]
 }
 
-// moveToNamed moves to the next object that is to be looked at: the iterator of what is stored, unless the index has said all.
+// moveToNextMatch advances to the next index match. It positions the storage iterator there, unless the index entry
+// already supplies the row.
 func (w *Walker) moveToNamed() bool {
 	for len(w.named) > 0 {
 		var n Named

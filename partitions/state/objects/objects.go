@@ -8,31 +8,32 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Prefix begins the keys of stored objects. It is on disk.
+// Prefix is the first byte of every object key. It is part of the on-disk format.
 const Prefix byte = 12
 
 // AppendKey appends the key of a stored object.
 func AppendKey(dst []byte, id object.ID) []byte { return append(append(dst, Prefix), id...) }
 
-// errCorrupt is a key or value that nobody writes.
+// errCorrupt reports a malformed key or value.
 var errCorrupt = fmt.Errorf("objects: %w", storage.ErrCorrupt)
 
-// Store looks up objects in what is stored.
+// Store looks up stored objects.
 type Store struct {
 	Reader storage.Reader
-	// Where Reader is the newest state: what is kept of it, and how often it was looked at.
+	// Cache and Lookups may be set only if Reader reads the latest state. Cache is consulted before Reader, and
+	// Lookups counts the lookups.
 	Cache *Cache
 	Looks *int
 }
 
-// Look counts a look at the state.
+// CountLookup increments Lookups if it is set.
 func (s Store) Look() {
 	if s.Looks != nil {
 		*s.Looks++
 	}
 }
 
-// Object looks an object up.
+// Object looks up an object, using the cache if there is one.
 func (s Store) Object(id object.ID) (Record, bool, error) {
 	if s.Cache == nil {
 		return s.Read(id)
@@ -49,7 +50,8 @@ func (s Store) Object(id object.ID) (Record, bool, error) {
 	return r, found, err
 }
 
-// Value looks up a key that is kept in the cache under an id, as that of a group's marker is. The value must not be changed.
+// Value looks up an arbitrary store key and caches its value under id. It is used for placement group markers. The
+// caller must not modify the value.
 func (s Store) Value(id object.ID, key func() []byte) (value []byte, found bool, err error) {
 	r, found, ticket := s.Cache.Get(id)
 	if found {
@@ -61,7 +63,7 @@ func (s Store) Value(id object.ID, key func() []byte) (value []byte, found bool,
 	return value, found, err
 }
 
-// Read looks an object up, and keeps nothing.
+// Read looks up an object without using the cache.
 func (s Store) Read(id object.ID) (Record, bool, error) {
 	var key [128]byte
 	b, found, err := s.Reader.Get(nil, AppendKey(key[:0], id))
@@ -72,29 +74,29 @@ func (s Store) Read(id object.ID) (Record, bool, error) {
 	return r, err == nil, err
 }
 
-// State is the objects that a read sees: those that are stored, with others over and under them.
+// LayeredView is the set of objects that a read sees: the stored objects, with layers over and under them.
 type State struct {
 	Store
-	// An object of a layer that is over stands for what is stored, also where it is gone. One that is under counts where
-	// there is nothing else. Of several the first counts.
+	// An object in an Over layer overrides the stored object, even if the layer records a deletion. An object in an
+	// Under layer is used only if it is found nowhere else. Within each slice, the first layer wins.
 	Over, Under []Layer
 	Hidden      Hidden
-	// named, where narrowed is set, are those of the stored objects that are looked at, ascending.
+	// If restrictMeter is set, iterators visit only the stored objects in matches, which is sorted by id.
 	narrowed datum.Meter
 	named    []Named
 }
 
-// Layer is a place of objects beside the one where they are stored. All its keys begin with Prefix, and an id follows.
-// Layers of one slice have the same first byte.
+// Layer is a key range that holds objects separately from the main object keys. Each key is Prefix followed by an
+// object id. All layers in one slice must have the same first prefix byte.
 type Layer struct {
 	Prefix []byte
 	Decode func(value []byte) (r Record, present bool, err error)
 }
 
-// Plain reports whether nothing counts but what is stored. Some of that may be hidden.
+// HasNoLayers reports whether the view consists only of stored objects. Some of them may be hidden.
 func (s *State) Plain() bool { return len(s.Over) == 0 && len(s.Under) == 0 }
 
-// Object looks an object up.
+// Object looks up an object in the view.
 func (s *State) Object(id object.ID) (Record, bool, error) {
 	if s.Hidden.Has(id) {
 		return Record{}, false, nil
@@ -112,7 +114,8 @@ func (s *State) Object(id object.ID) (Record, bool, error) {
 	return r, present, err
 }
 
-// find looks an object up in layers. known says that one has it; where it must be present, others do not count.
+// find looks up an object in layers. known is true if a layer has a record for it. If mustBe is true, records of
+// absent objects are skipped.
 func (s *State) find(layers []Layer, id object.ID, mustBe bool) (r Record, known, present bool, err error) {
 	var key []byte
 	for i := range layers {

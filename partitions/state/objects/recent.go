@@ -6,16 +6,16 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// recent keeps objects of cache, and of those that are too large the beginning. It holds two generations, so
-// that what is used stays.
+// generationalCache stores the objects of one Cache shard. For an oversized object it stores only a prefix of the
+// row. It uses two generations to approximate LRU eviction.
 type recent struct {
-	limit int // of the bytes of one generation
+	limit int // maximum bytes per generation
 	young map[object.ID]Record
 	old   map[object.ID]Record
-	bytes int // of young
+	bytes int // total size of the young generation
 }
 
-// recentOverhead is what an object takes beside its id and its row.
+// cachedObjectOverhead is the memory in bytes that a cached object uses in addition to its id and row.
 const recentOverhead = 96
 
 func recentBytes(id object.ID, r Record) int { return len(id) + len(r.Row) + recentOverhead }
@@ -24,7 +24,7 @@ func newRecent(limit int) recent {
 	return recent{limit: limit / 2, young: make(map[object.ID]Record)}
 }
 
-// get returns an object. Its row must not be changed.
+// get returns an object and promotes it to the young generation. The caller must not modify its row.
 func (c *recent) get(id object.ID) (Record, bool) {
 	if r, found := c.young[id]; found {
 		return r, true
@@ -36,18 +36,18 @@ func (c *recent) get(id object.ID) (Record, bool) {
 	return r, found
 }
 
-// room reports whether nothing has to go for an object that is put in.
+// fitsWithoutEviction reports whether an object can be added without evicting another.
 func (c *recent) room(id object.ID, r Record) bool {
 	return c.takes(id, r) && (len(c.old) == 0 || c.bytes+recentBytes(id, r) <= c.limit)
 }
 
-// takes reports whether an object that is put in is kept: it is not too large.
+// smallEnough reports whether an object is small enough to be cached.
 func (c *recent) takes(id object.ID, r Record) bool { return recentBytes(id, r) <= c.limit/8 }
 
-// keptHead is what is kept of the row of an object that is too large.
+// cachedPrefixBytes is the number of leading row bytes that are cached for an oversized object.
 const keptHead = 1 << 10
 
-// cut returns what is kept of an object.
+// truncateIfLarge returns r, with its row cut to cachedPrefixBytes if the object is oversized.
 func (c *recent) cut(id object.ID, r Record) Record {
 	if len(r.Row) > keptHead && !c.takes(id, r) {
 		r.More += len(r.Row) - keptHead
@@ -56,7 +56,7 @@ func (c *recent) cut(id object.ID, r Record) Record {
 	return r
 }
 
-// put keeps an object. The row becomes the cache's.
+// put caches an object and takes ownership of its row.
 func (c *recent) put(id object.ID, r Record) {
 	if r = c.cut(id, r); !c.takes(id, r) {
 		c.remove(id)

@@ -6,20 +6,20 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Record is an object as it is stored.
+// Record is the stored form of an object.
 type Record struct {
 	Version  object.LocationVersion
 	Revision object.Revision
 	Row      []byte
-	More     int // bytes of a long row that follow, and are not in memory
+	More     int // trailing bytes of a large row that are not in Row
 }
 
-// AppendHead appends what is before the row.
+// AppendRecordHeader appends the part of an encoded record that precedes the row.
 func AppendHead(dst []byte, r Record) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(r.Version)), uint64(r.Revision))
 }
 
-// Decode is the inverse; the row belongs to b.
+// Decode decodes a stored record. The row aliases b.
 func Decode(b []byte) (Record, error) {
 	version, n := binary.Uvarint(b)
 	if n <= 0 {
@@ -32,7 +32,7 @@ func Decode(b []byte) (Record, error) {
 	return Record{object.LocationVersion(version), object.Revision(revision), b[n+m:], 0}, nil
 }
 
-// Size is what the object counts for in the sizes of its table.
+// Size returns the bytes that the object contributes to its table's size.
 func (r Record) Size(id object.ID) int64 {
 	return int64(len(id) + r.RowBytes())
 }

@@ -7,27 +7,29 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Bounds of a Tail: each write of one of its objects copies it.
+// Limits on a SpanTail. It must stay small, because every write to one of its objects copies it.
 const (
 	MaxTailObjects = 255
 	MaxTailBytes   = 32 << 10
-	// maxTailWrites end a tail, so that one which is not read any more costs nothing.
+	// maxTailWrites is the number of writes after which a tail is dropped, so that a tail that is no longer read
+	// stops costing time.
 	maxTailWrites = 255
 )
 
-// Tail is the last objects of a span, from the last one on. It is never changed.
+// SpanTail holds the last objects of a key span in descending order. It is immutable.
 //
-// A tailHead is followed, for each object, by its id without the start of the span, and by its record; each behind its length.
+// The encoding is a tailHeader followed by two length-prefixed fields per object: its id without the span's start
+// prefix, and its record.
 type Tail []byte
 
 type tailHead struct {
 	wanted, count, writes byte
-	whole                 bool // the span has no other objects
+	whole                 bool // the tail contains all objects of the span
 }
 
 const tailHeadBytes = 4
 
-// tailID is what the Cache keeps the tail of a span under. It is of no table.
+// tailID returns the Cache key for the tail of a span. The key belongs to no table.
 func tailID(start object.ID) object.ID { return "\x00\x00\x00\x00" + start }
 
 func (t Tail) head() tailHead { return tailHead{t[0], t[1], t[2], t[3] != 0} }
@@ -38,13 +40,13 @@ func (t Tail) setHead(h tailHead) {
 	}
 }
 
-// Objects returns the objects of the tail.
+// Objects returns an iterator over the tail's objects.
 func (t Tail) Objects() TailObjects { return TailObjects(t[tailHeadBytes:]) }
 
-// TailObjects is what is left of the objects of a Tail.
+// TailIterator holds the objects of a SpanTail that have not been consumed yet.
 type TailObjects []byte
 
-// Next takes the first one of them. There has to be one.
+// Next consumes and returns the next object. The iterator must not be empty.
 func (o *TailObjects) Next() (Record, error) {
 	_, value := o.take()
 	return Decode(value)
@@ -59,7 +61,7 @@ func (o *TailObjects) part() []byte {
 	return b
 }
 
-// appendTailObject appends an object, unless the tail would become too large.
+// appendTailObject appends an object, unless the tail would exceed MaxTailBytes.
 func appendTailObject[S ~string | ~[]byte](t Tail, suffix S, r Record) (_ Tail, fits bool) {
 	var room [2 * binary.MaxVarintLen64]byte
 	head := AppendHead(room[:0], r)
@@ -71,8 +73,9 @@ func appendTailObject[S ~string | ~[]byte](t Tail, suffix S, r Record) (_ Tail, 
 	return append(append(t, head...), r.Row...), true
 }
 
-// Tail returns the last n objects of the span that begins at start, or more, or all; nil where they are not kept. The ticket
-// is for State.ReadTail then, of a state that is pinned afterwards.
+// Tail returns the cached tail of the span that begins at start, if it has at least n objects or covers the whole
+// span. Otherwise it returns nil and a ticket. Pass the ticket to LayeredView.ReadTail on a state that is pinned
+// after this call.
 func (c *Cache) Tail(start object.ID, n int) (_ Tail, ticket uint64) {
 	id := tailID(start)
 	s := c.shard(id)
@@ -89,8 +92,8 @@ func (c *Cache) Tail(start object.ID, n int) (_ Tail, ticket uint64) {
 	return nil, s.writes
 }
 
-// ReadTail reads the last n objects of a span, MaxTailObjects at most, and has the cache keep them. It returns nil where they
-// are too large. Nothing may count in the state but what is stored, and nothing of the span may be hidden.
+// ReadTail reads the last n objects of a span and caches them. n must not exceed MaxTailObjects. It returns nil if
+// the objects are too large. The view must have no layers, and no part of the span may be hidden.
 func (s *State) ReadTail(c *Cache, span command.Span, n int, ticket uint64) (Tail, error) {
 	w, err := s.Walk(span, true)
 	if err != nil {
@@ -115,11 +118,11 @@ func (s *State) ReadTail(c *Cache, span command.Span, n int, ticket uint64) (Tai
 	return t, nil
 }
 
-// maxTailCopies bounds the tails that are copied for one commit. Others are dropped.
+// maxTailCopies limits the tails that are updated per commit. Further tails are dropped from the cache instead.
 const maxTailCopies = 128
 
-// WriteTail says that an entry writes an object of the span that begins at start, which may have a tail. It belongs to
-// the goroutine that applies.
+// WriteTail updates the cached tail, if any, of the span that begins at start when a log entry writes one of the
+// span's objects. It may be called only on the apply goroutine.
 func (c *Cache) WriteTail(start, id object.ID, r Record, present bool) {
 	key := tailID(start)
 	old, kept := c.Newest(key)
@@ -130,14 +133,15 @@ func (c *Cache) WriteTail(start, id object.ID, r Record, present bool) {
 	c.Write(key, Record{Row: c.tail}, kept, true)
 }
 
-// with makes, in dst, the tail as it is when an object is written. It reports whether that is to be kept.
+// withWrite builds in dst the tail that results from writing one object. It reports whether the new tail should
+// stay cached.
 func (t Tail) with(dst Tail, suffix object.ID, r Record, present bool) (_ Tail, kept bool) {
 	h := t.head()
 	if h.writes++; h.writes == maxTailWrites {
 		return dst, false
 	}
 	rest, count := t.Objects(), int(h.count)
-	from, to := len(t), len(t) // what the object takes the place of
+	from, to := len(t), len(t) // the bytes that the object replaces
 	for len(rest) > 0 {
 		at := len(t) - len(rest)
 		if other, _ := rest.take(); string(other) == string(suffix) {
@@ -149,7 +153,7 @@ func (t Tail) with(dst Tail, suffix object.ID, r Record, present bool) (_ Tail, 
 		}
 	}
 	dst = append(dst, t[:from]...)
-	if present && (from < len(t) || h.whole) { // else others may lie between
+	if present && (from < len(t) || h.whole) { // otherwise uncached objects may lie in between
 		if dst, kept = appendTailObject(dst, suffix, r); !kept {
 			return dst, false
 		}

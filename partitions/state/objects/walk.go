@@ -9,32 +9,31 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Walker goes through the objects of a span in the order of their keys, or against
-// it. It merges what is stored with the layers of the state, and needs the same memory
-// however many objects there are.
+// Iterator visits the objects of a span in ascending or descending key order. It merges the stored objects with the
+// view's layers, using memory that is independent of the number of objects.
 type Walker struct {
 	it       *storage.Iterator
 	reverse  bool
 	started  bool
-	at       bool // it is at an object that was not skipped yet
+	at       bool // the storage iterator is at an unconsumed object
 	ended    bool
 	merging  bool
 	over     mergeIterator
 	under    mergeIterator
-	narrowed datum.Meter // where it is set, only those in named that are left are there
-	stopped  error       // by narrowed
+	narrowed datum.Meter // if set, only the stored objects in matches are visited
+	stopped  error       // error returned by restrictMeter
 	named    []Named
 	hidden   Hidden
-	indexed  bool // the object is what an index has of it
+	indexed  bool // the current row was built from an index entry
 	seek     []byte
-	buf      []byte // of id
+	buf      []byte // backs ID
 
-	// The object, after Next. They are valid until the next call of Next or Close.
+	// ID and Record describe the current object. They are valid until the next call of Next or Close.
 	ID     []byte
 	Record Record
 }
 
-// Walk begins to go through the objects of a span, which lies within one table.
+// Walk returns an iterator over the objects of a span, which must lie within one table.
 func (s *State) Walk(span command.Span, reverse bool) (*Walker, error) {
 	it, err := s.Reader.NewIterator(AppendKey(nil, span.Start), AppendKey(nil, span.End))
 	if err != nil {
@@ -74,10 +73,10 @@ func (w *Walker) Next() (bool, error) {
 	return true, w.decode()
 }
 
-// err is why move has failed.
+// err returns the error, if any, that made move return false.
 func (w *Walker) err() error { return cmp.Or(w.stopped, w.it.Err()) }
 
-// move moves the iterator of what is stored.
+// move advances to the next visible stored object.
 func (w *Walker) move() bool {
 	if w.narrowed != nil {
 		return w.moveToNamed()
@@ -108,7 +107,7 @@ func (w *Walker) decode() (err error) {
 	return err
 }
 
-// nextMerged takes the first key of the three sources.
+// nextMerged advances to the next object, merging the Over layers, the stored objects and the Under layers.
 func (w *Walker) nextMerged() (bool, error) {
 	for {
 		if err := w.skip(); err != nil {
@@ -133,7 +132,7 @@ func (w *Walker) nextMerged() (bool, error) {
 	}
 }
 
-// first returns the first key that is left.
+// first returns the next id in scan direction among the three sources.
 func (w *Walker) first() (id []byte, found bool) {
 	if w.at {
 		id, found = w.it.Key()[1:], true
@@ -150,7 +149,7 @@ func (w *Walker) first() (id []byte, found bool) {
 	return id, found
 }
 
-// take reads the object w.id and reports whether it is there.
+// take reads the object w.ID from the source with the highest precedence, and reports whether it exists.
 func (w *Walker) take() (present bool, err error) {
 	if w.over.at(w.ID) {
 		w.Record, present, err = w.over.record()
@@ -170,7 +169,7 @@ func (w *Walker) take() (present bool, err error) {
 	return false, nil
 }
 
-// skip goes past the object that was taken.
+// skip advances all sources past the current object.
 func (w *Walker) skip() error {
 	for _, s := range [...]*mergeIterator{&w.over, &w.under} {
 		for s.at(w.ID) {
@@ -185,7 +184,7 @@ func (w *Walker) skip() error {
 	return nil
 }
 
-// Close ends the walk.
+// Close releases the iterator.
 func (w *Walker) Close() error {
 	err := w.it.Close()
 	for _, s := range []*mergeIterator{&w.over, &w.under} {

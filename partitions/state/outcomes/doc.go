@@ -1,14 +1,16 @@
-// Package outcomes remembers what became of commands, so that each is executed at most once.
+// Package outcomes deduplicates commands. It saves their outcomes so that each command is executed at most once.
 //
-// A node counts its commands, and says with each which outcomes it has; a node that was started again has a
-// greater incarnation, which voids what was before. Who applies an entry asks for each command:
+// Each node numbers its commands, and every command acknowledges the outcomes that the node has already received. A
+// restarted node has a higher incarnation number, which invalidates its earlier commands. The state machine checks
+// each command of a log entry:
 //
-//	switch v, outcome := w.Admit(id, acknowledged); v {
+//	switch v, outcome := table.Admit(id, acknowledged); v {
 //	case outcomes.Execute:
-//		w.Remember(id, execute())
-//	case outcomes.Repeat: // it was before: the answer is outcome
+//		table.Remember(id, execute())
+//	case outcomes.Repeat: // a duplicate: answer with outcome
 //	}
-//	w.Store(batch, index) // at the end of the entry
+//	table.Store(batch, index) // at the end of the log entry
 //
-// All that it decides follows from the log, so it is the same on each replica, and after a restart (Load).
+// All decisions depend only on the log, so they are the same on every replica and after a restart (see
+// DedupTable.Load).
 package outcomes

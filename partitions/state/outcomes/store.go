@@ -10,16 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Results are stored as one record for each entry and node, under
+// Outcomes are stored as one record per log entry and sender node:
 //
 //	prefix + len(node) node slot -> index, incarnation, base, (sequence, outcome)...
 
-// record is a stored record of results: those of one log entry. Its slot is the
-// index of the first entry that has used it. last is the greatest sequence in it; 0
-// where there is none.
+// recordRef identifies a stored record with the outcomes of one log entry. slot is the index of the first log entry
+// that used the record's key. last is the highest sequence number in the record, or 0 if it has none.
 type record struct{ slot, last uint64 }
 
-// Store writes what the entry of an index has changed.
+// Store writes to the batch the changes made by the log entry at index.
 func (w *Windows) Store(b *storage.Batch, index uint64) {
 	for _, s := range w.touched {
 		w.store(b, s, index)
@@ -28,11 +27,11 @@ func (w *Windows) Store(b *storage.Batch, index uint64) {
 	w.touched = w.touched[:0]
 }
 
-// store writes what the entry has changed in a window: a record, in place of one
-// whose results are all forgotten where there is one.
+// store writes one record with the current log entry's changes to a sender's window. If an older record holds only
+// forgotten outcomes, its key is reused.
 func (w *Windows) store(b *storage.Batch, s *window, index uint64) {
 	if len(s.fresh) == 0 && !s.restarted && s.base == s.storedBase && len(s.stored) > 0 {
-		return // nothing
+		return // nothing changed
 	}
 	forgotten := 0
 	for forgotten < len(s.stored) && (s.restarted || s.stored[forgotten].last < s.base) {
@@ -53,20 +52,20 @@ func (w *Windows) store(b *storage.Batch, s *window, index uint64) {
 	s.stored, s.storedBase = append(s.stored[forgotten:], record{slot, s.freshLast}), s.base
 }
 
-// keyOf is valid until the next call.
+// keyOf returns the key of a record. The result is valid until the next call.
 func (w *Windows) keyOf(node object.NodeID, slot uint64) []byte {
 	w.key = binary.AppendUvarint(append(w.key[:0], w.prefix), uint64(len(node)))
 	w.key = binary.BigEndian.AppendUint64(append(w.key, node...), slot)
 	return w.key
 }
 
-// loaded is a stored record of results, taken apart.
+// decodedRecord is a stored record of outcomes with its header decoded.
 type loaded struct {
 	slot, index, incarnation, base uint64
 	results                        []byte
 }
 
-// Load reads what is stored.
+// Load rebuilds the table from the store.
 func (w *Windows) Load(r storage.Reader) error {
 	records := make(map[object.NodeID][]loaded)
 	it, err := r.NewIterator([]byte{w.prefix}, []byte{w.prefix + 1})
@@ -104,7 +103,7 @@ func (w *Windows) Load(r storage.Reader) error {
 	return nil
 }
 
-// decodeResults calls keep for each of the results in a stored record, and returns the greatest sequence.
+// decodeResults adds the outcomes of a stored record to the window, and returns the highest sequence number.
 func (s *window) decodeResults(b []byte) (last uint64, err error) {
 	for len(b) > 0 {
 		sequence, n := binary.Uvarint(b)
@@ -128,7 +127,7 @@ func (s *window) decodeResults(b []byte) (last uint64, err error) {
 
 var errCorrupt = fmt.Errorf("outcomes: results: %w", storage.ErrCorrupt)
 
-// decode reads a key, without the prefix, and its value, to which the results belong.
+// decode decodes a record's key (without the prefix) and value. The results alias value.
 func decode(key, value []byte) (node object.NodeID, r loaded, err error) {
 	n, size := binary.Uvarint(key)
 	if size <= 0 || uint64(len(key)-size) < 8 || n != uint64(len(key)-size-8) {

@@ -6,40 +6,41 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// window is what is remembered of the commands of one node: those of the
-// sequences from base on. What lies below is forgotten: acknowledged by the sender, or
-// pushed out by newer results. All of it follows from the log.
+// senderWindow holds the outcomes of one node's commands, from sequence number base onwards. Earlier outcomes are
+// forgotten, because the sender acknowledged them or newer ones evicted them. The contents depend only on the log.
 type window struct {
 	node        object.NodeID
 	incarnation uint64
 	base        uint64
-	results     []remembered // of the sequences base, base+1, ...
-	bytes       int          // of the outcomes in results
-	stored      []record     // in the order of their entries; the last one tells
-	storedBase  uint64       // what the last one says
+	results     []remembered // for the sequence numbers base, base+1, ...
+	bytes       int          // total size of the outcomes in results
+	stored      []record     // in log order; the last record has the current base
+	storedBase  uint64       // the base in the last stored record
 
-	// Of the entry under execution:
+	// Changes made by the log entry that is being applied:
 	touched   bool
-	fresh     []byte // (sequence, outcome)... to be stored
-	freshLast uint64 // the greatest sequence in fresh
-	restarted bool   // a newer incarnation has come: what is stored is void
+	fresh     []byte // encoded (sequence, outcome) pairs to store
+	freshLast uint64 // the highest sequence number in fresh
+	restarted bool   // a newer incarnation appeared, so the stored records are obsolete
 }
 
-// remembered is one outcome; executed without an outcome was too large to keep.
+// savedOutcome is the outcome of one command. If executed is true and outcome is nil, the outcome was too large to
+// save.
 type remembered struct {
 	executed bool
 	outcome  []byte
 }
 
-// Bounds of what is remembered for one node: windowBytes of the results, WindowSize their number, and
-// keptBytes one of them; what is larger is remembered without its content. They are part of the meaning of logs.
+// Limits for one sender. maxWindowBytes limits the total size of its outcomes and WindowSize their number. For an
+// outcome larger than maxOutcomeBytes, only the fact of execution is saved. Changing these limits would change the
+// result of replaying existing logs.
 const (
 	windowBytes = 4 << 20
 	WindowSize  = 1 << 17
 	keptBytes   = 64 << 10
 )
 
-// admit decides about a command and forgets what its window has acknowledged.
+// admit returns the verdict for a command, and forgets the outcomes that the command acknowledges.
 func (s *window) admit(id object.CommandID, acknowledged uint64) (Verdict, []byte) {
 	if id.Incarnation < s.incarnation {
 		return Expired, nil
@@ -62,7 +63,7 @@ func (s *window) admit(id object.CommandID, acknowledged uint64) (Verdict, []byt
 	return Execute, nil
 }
 
-// forget moves the base up.
+// forget advances the window's base and drops the outcomes below it.
 func (s *window) forget(base uint64) {
 	for s.base < base && len(s.results) > 0 {
 		s.bytes -= len(s.results[0].outcome)
@@ -73,7 +74,7 @@ func (s *window) forget(base uint64) {
 	s.base = max(s.base, base)
 }
 
-// remember keeps the outcome of a command that admit let pass.
+// remember saves the outcome of an admitted command and queues it for storing.
 func (s *window) remember(sequence uint64, outcome []byte) {
 	if len(outcome) > keptBytes {
 		outcome = nil
@@ -85,7 +86,7 @@ func (s *window) remember(sequence uint64, outcome []byte) {
 	s.keep(sequence, outcome)
 }
 
-// keep puts an outcome into the window and holds the window within its bounds.
+// keep adds an outcome to the window, and evicts the oldest ones if a limit is exceeded.
 func (s *window) keep(sequence uint64, outcome []byte) {
 	if sequence < s.base {
 		return

@@ -4,40 +4,42 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Windows are what is remembered, for each node that has sent commands. They belong to the goroutine that applies.
+// DedupTable holds a window of recent command outcomes for each sender node. It is owned by the apply goroutine.
 type Windows struct {
 	prefix  byte
 	of      map[object.NodeID]*window
-	last    *window   // that was asked for
-	touched []*window // by the entry under execution
+	last    *window   // the most recently used window
+	touched []*window // windows used by the current log entry
 	key     []byte
 	value   []byte
 }
 
-// MaxSenders bounds the nodes whose results are remembered. It is part of the meaning of logs.
+// MaxSenders limits the number of nodes whose outcomes are saved. Changing it would change the result of replaying
+// existing logs.
 const MaxSenders = 1024
 
-// New makes windows that are stored under keys that begin with a byte.
+// New returns an empty table whose store keys begin with prefix.
 func New(prefix byte) Windows { return Windows{prefix: prefix, of: make(map[object.NodeID]*window)} }
 
-// Senders counts the nodes.
+// Senders returns the number of sender nodes.
 func (w *Windows) Senders() int { return len(w.of) }
 
-// Verdict says what is to be done with a command.
+// Verdict is the result of checking a command for duplicates.
 type Verdict uint8
 
 const (
-	// Execute it; Remember is called then, or Answer in a later entry.
+	// Execute means that the command is new. After executing it, call Remember, or RememberDeferred if it runs in a
+	// later log entry.
 	Execute Verdict = iota
-	// Repeat its outcome.
+	// Repeat means that the command is a duplicate. Answer it with the saved outcome.
 	Repeat
-	// Expired: nobody knows any more whether it was executed.
+	// Expired means that the command's outcome is no longer known. It may or may not have been executed.
 	Expired
-	// Full: there are too many senders.
+	// Full means that the sender is new and the table already has MaxSenders senders.
 	Full
 )
 
-// find returns the window of a node; nil: there is none.
+// find returns the window of a node, or nil if it has none.
 func (w *Windows) find(node object.NodeID) *window {
 	if w.last == nil || w.last.node != node {
 		w.last = w.of[node]
@@ -45,8 +47,8 @@ func (w *Windows) find(node object.NodeID) *window {
 	return w.last
 }
 
-// Admit decides about a command, and forgets those below acknowledged, whose outcomes its sender has. The outcome is
-// that of a command that is to be repeated.
+// Admit returns the verdict for a command, and for Repeat also the saved outcome. It forgets the outcomes with
+// sequence numbers below acknowledged, which the sender has received.
 func (w *Windows) Admit(id object.CommandID, acknowledged uint64) (v Verdict, outcome []byte) {
 	s := w.find(id.Node)
 	if s == nil {
@@ -67,31 +69,34 @@ func (w *Windows) touch(s *window) {
 	}
 }
 
-// Remember notes the outcome of a command that was admitted in this entry; nil: it has none that is kept.
+// Remember saves the outcome of a command that was admitted in the current log entry. With a nil outcome, only the
+// fact of execution is saved.
 func (w *Windows) Remember(id object.CommandID, outcome []byte) {
 	w.find(id.Node).remember(id.Sequence, outcome)
 }
 
-// Awaits reports whether the outcome of a command that is not in this entry may be asked for still.
+// InWindow reports whether the sender may still ask for the outcome of a command that is not in the current log
+// entry.
 func (w *Windows) Awaits(id object.CommandID) bool {
 	s := w.find(id.Node)
 	return s != nil && s.incarnation == id.Incarnation && s.base <= id.Sequence
 }
 
-// Answer is Remember for a command that Awaits is true for.
+// RememberDeferred is like Remember for a command that is not in the current log entry. InWindow must be true for
+// it.
 func (w *Windows) Answer(id object.CommandID, outcome []byte) {
 	w.touch(w.find(id.Node))
 	w.Remember(id, outcome)
 }
 
-// Has reports whether a command that Awaits is true for was executed.
+// Has reports whether a command was executed. InWindow must be true for it.
 func (w *Windows) Has(id object.CommandID) bool {
 	s := w.find(id.Node)
 	i := id.Sequence - s.base
 	return i < uint64(len(s.results)) && s.results[i].executed
 }
 
-// Restarted reports whether a newer incarnation of a node has sent something.
+// Restarted reports whether a newer incarnation of the node has sent a command.
 func (w *Windows) Restarted(node object.NodeID, incarnation uint64) bool {
 	s := w.find(node)
 	return s != nil && s.incarnation > incarnation

@@ -5,8 +5,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/schema"
 )
 
-// Awaiting reports whether a command would be refused as Awaited, as far as can
-// be read now. It is advice: Apply decides.
+// AwaitsArrival reports whether a Write would currently be rejected with command.Awaited, because one of its
+// objects is still moving here. The result is only a hint; Apply makes the real decision.
 func (m *Partition) Awaiting(w *command.Write) (bool, error) {
 	v, space := m.Published.Load(), m.Reading.Load()
 	if v == nil || space == nil {

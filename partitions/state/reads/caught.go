@@ -6,8 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/pgerror"
 )
 
-// caught, deferred, has a panic end the statement whose expressions are computed, and not the process: beside the log they
-// change nothing.
+// recoverPanic, when deferred, turns a panic during expression evaluation into a statement error instead of a
+// crash. This is safe because requests outside the apply goroutine change no state.
 func (m *Partition) caught(err *error) {
 	cause := recover()
 	if cause == nil {

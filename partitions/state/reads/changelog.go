@@ -4,17 +4,17 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// changes is what the reader of the moment is told of changes, when it has read all. A change that is staged
-// may be known as committed already: it counts as one.
+// changes returns the changes to report to the caller, and is called after the read has finished. A staged change
+// is included, because it may already have been acknowledged as committed.
 func (c *moment) changes(v *command.View) command.Changes {
 	told := command.Changes{Index: c.index()}
 	if len(v.Outgoing) > 0 {
-		told.Index = 0 // what is read now may live elsewhere
+		told.Index = 0 // the objects that were read may now be in another partition
 	}
 	if v.Since.Index == 0 {
 		return told
 	}
-	staged, few := c.m.intents.List(v.Since.Most) // first: what is concluded meanwhile is in the log
+	staged, few := c.m.intents.List(v.Since.Most) // read first: an intent that commits in between is then in the change log
 	changed, known := c.m.Changes.After(v.Since.Index, v.Since.Most)
 	if told.All = !few || !known; !told.All {
 		told.Objects = append(changed, staged...)

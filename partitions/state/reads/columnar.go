@@ -12,29 +12,31 @@ import (
 )
 
 const (
-	// columnarObjects is how many a table has at least of which columns are kept.
+	// minColumnarObjects is the minimum number of objects that a table needs for its columns to be cached.
 	columnarObjects = 1024
-	// columnarWork is what it costs to look at an object by its columns, in the units of expr.Env.Spend.
+	// columnarWork is the cost of examining one object in columnar form, in the units of expr.Env.Spend.
 	columnarWork = 16
-	// gatherWork is what it costs more where the filter accepts it.
+	// acceptedRowWork is the additional cost if the filter accepts the object.
 	gatherWork = 64
-	// columnarBytes is how many bytes of rows may be made of a chunk beyond those of an answer.
+	// maxColumnarResultBytes limits the result rows that one column chunk may produce. They may exceed the size of
+	// a result chunk.
 	columnarBytes = 4 * columns.MaxBytes
 )
 
-// columnar is the part of a query that reads a whole table by its columns, as far as they are kept or worth it.
+// columnarScan is the state of a query that scans a whole table through the column cache.
 type columnar struct {
-	version    uint64           // of the table
-	reading    *columns.Reading // nil between the chunks of an answer: it may hold what the cache has let go
-	wanted     datum.Columns    // behind those of the table: the keys
-	loaded     []int            // those of the table
-	sortsFirst bool             // these are what the order means; see decodeRest
-	chunk      *columns.Chunk   // under way
-	row        int              // of it
+	version    uint64           // index of the last log entry that changed the table
+	reading    *columns.Reading // nil between result chunks, so that evicted columns can be freed
+	wanted     datum.Columns    // columns to cache; the one after the table's last holds the keys
+	loaded     []int            // the table columns in wanted
+	sortsFirst bool             // wanted has only filter and sort columns; see decodeRest
+	chunk      *columns.Chunk   // the current column chunk
+	row        int              // the current row in chunk
 }
 
-// startColumns decides whether the table is read by its columns. That is for what needs few of them, or not all and filters,
-// or gathers a few rows from many, and sees nothing but what is stored.
+// startColumns decides whether the query uses the column cache. The query must scan the whole table as it is
+// stored. It must also need few columns, or filter and need only some columns, or reduce many rows to a few by
+// aggregation or a top-N sort.
 func (q *Query) startColumns(presorted int) error {
 	p := q.prog
 	aggregates := len(p.Aggregates)+len(p.GroupBy) > 0
@@ -66,7 +68,7 @@ func (q *Query) startColumns(presorted int) error {
 	return nil
 }
 
-// ByColumns reports whether the read goes by columns that are kept.
+// UsesColumnCache reports whether the query reads from the column cache.
 func (q *Query) ByColumns() bool { return q.columnar != nil }
 
 func (q *Query) readColumns(version uint64) *columns.Reading {
@@ -75,7 +77,8 @@ func (q *Query) readColumns(version uint64) *columns.Reading {
 	})
 }
 
-// visitColumns visits the objects of the table by its columns. Where it ends without an error, those of q.spans are left.
+// visitColumns scans the table through the column cache. If it returns nil, the objects still in q.spans must be
+// read from the store.
 func (q *Query) visitColumns() error {
 	if q.columnar == nil || len(q.spans) == 0 {
 		return nil
@@ -111,7 +114,7 @@ func (q *Query) visitChunks() error {
 			q.spans = q.spans[1:]
 		}
 		if left || !q.suffice() {
-			q.columnar = nil // what is left is read by its objects
+			q.columnar = nil // read the rest row by row
 			return err
 		}
 		if err != nil {
@@ -121,11 +124,12 @@ func (q *Query) visitChunks() error {
 	return nil
 }
 
-// suffice reports whether the columns are those that rows are made of: for the first rows of an order they are fewer, and where
-// there is no room for these, all rows are sent.
+// columnsSuffice reports whether the cached columns are still enough to produce the result. A top-N sort caches
+// only some of the needed columns, which is no longer enough if it runs out of memory and falls back to sending all
+// rows.
 func (q *Query) suffice() bool { return !q.sortsFirst || q.gather.SortsFirst() }
 
-// skipSeen has a span, which begins with the chunk, begin behind the present object.
+// skipSeen advances span s, which starts at the current chunk, to just after the current row.
 func (q *Query) skipSeen(s *command.Span) error {
 	w, err := q.visibleState.Walk(*s, false)
 	if err != nil {
@@ -136,18 +140,18 @@ func (q *Query) skipSeen(s *command.Span) error {
 		if ok, err := w.Next(); err != nil {
 			return err
 		} else if !ok {
-			return stored.Corrupt("columns of a table")
+			return stored.Corrupt("cached columns of a table")
 		}
 	}
 	s.Start = object.ID(w.ID)
 	return nil
 }
 
-// visitChunk visits the objects of a chunk, also where there are enough for an answer before. It ends in the midst of them
-// where much larger rows are made of them, and where the columns that it has do not suffice any more.
+// visitChunk processes all rows of the current column chunk, even if the result chunk fills up first. It stops
+// early only if the result grows beyond maxColumnarResultBytes or the cached columns no longer suffice.
 func (q *Query) visitChunk() (enough error) {
 	w, k := q.worker, q.chunk
-	w.Stored = nil // rows are encoded anew
+	w.Stored = nil // there is no stored encoding to reuse
 	q.scanned += int64(k.Rows)
 	if err := w.Env.Spend(columnarWork * int64(k.Rows)); err != nil {
 		return err
@@ -178,14 +182,14 @@ func (q *Query) visitChunk() (enough error) {
 	return enough
 }
 
-// decodeRest has Env.Row hold all that is needed of an object of which it has the columns that the order means.
+// decodeRest completes Env.Row for an object of which only the filter and sort columns have been decoded.
 func (q *Query) decodeRest() error {
 	if q.columnar != nil {
 		var key datum.Datum
 		q.chunk.Columns[q.t.Columns].Load(q.row, &key)
 		r, found, err := q.visibleState.Object(object.NewID(q.read.Table, []byte(key.ByteString())))
 		if err == nil && !found {
-			err = stored.Corrupt("columns of a table")
+			err = stored.Corrupt("cached columns of a table")
 		}
 		if err == nil {
 			err = q.worker.Env.Spend(command.SeekWork + int64(len(r.Row)))
@@ -200,8 +204,8 @@ func (q *Query) decodeRest() error {
 	return q.decodeTo(q.prog.Last)
 }
 
-// nextChunk finds the columns of the first objects of a span, or reads them. It leaves q.chunk nil where they cannot be
-// kept.
+// nextChunk sets q.chunk to the column chunk at the start of span s, building it if necessary. It leaves q.chunk
+// nil if the chunk cannot be cached.
 func (q *Query) nextChunk(s command.Span) error {
 	q.chunk = nil
 	old, next := q.reading.At(s.Start)
@@ -224,8 +228,8 @@ func (q *Query) nextChunk(s command.Span) error {
 	return err
 }
 
-// makeChunk reads the columns of a chunk that it does not have. One without rows gets as many as it may have. It returns
-// nil where values do not fit into a vector.
+// makeChunk returns a copy of old with the missing columns read from the store. If old has no rows, the new chunk
+// takes as many rows as the limits allow. makeChunk returns nil if the values do not fit into a vector.
 func (q *Query) makeChunk(s command.Span, old *columns.Chunk) (*columns.Chunk, error) {
 	w, err := q.visibleState.Walk(s, false)
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 )
 
-// takeSize has a read that asks only how many objects the table has take that from the table's size, which is
-// stored with each entry. It does where all of them are meant, and all that counts is what is stored: a transaction
-// that notes what it reads needs the objects themselves.
+// countFromTableSize answers a count(*) from the table's stored size, which every log entry keeps up to date. It
+// applies only to a plain scan of the whole table. A transaction that tracks its read set needs the objects
+// themselves.
 func (q *Query) takeSize() error {
 	if !q.prog.Counts || !q.seesWholeTable() {
 		return nil
@@ -21,8 +21,8 @@ func (q *Query) takeSize() error {
 	return q.gather.Count(size.Objects)
 }
 
-// seesWholeTable reports whether the read means all objects of the table, as they are stored, and tells nothing of them
-// beside its answer.
+// isPlainFullScan reports whether the read covers the whole table exactly as it is stored, and does not track a
+// read set.
 func (q *Query) seesWholeTable() bool {
 	return !q.read.View.Track && len(q.overlay) == 0 && q.read.Lookup == nil && q.visibleState.Plain() &&
 		len(q.visibleState.Hidden.In(command.TableSpan(q.read.Table))) == 0 &&

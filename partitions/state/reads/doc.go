@@ -1,12 +1,13 @@
-// Package reads is what readers have of a partition, who run beside the goroutine that applies: queries, evaluations of what a Write
-// would do, comparisons of what a transaction has read, and pinned states for several of these.
+// Package reads serves the requests that run concurrently with a partition's apply goroutine: queries, dry runs of
+// a Write, and validation of a transaction's read set. A PinnedState lets several requests share one snapshot.
 //
-// All of them work in three steps:
+// Every request has three steps:
 //
-//	q := p.Begin(read)            // or p.Evaluate, p.Validate
+//	q := p.Begin(read) // or p.Evaluate, p.Validate
 //	defer q.Close()
-//	err := group.Read(ctx, q.Pin) // fixes the state, under the lease
-//	chunk, err := q.Next(ctx)     // or q.Run: computes, whatever is applied meanwhile
+//	err := raftGroup.Read(ctx, q.Pin) // fixes the state to read, under the leader's lease
+//	chunk, err := q.Next(ctx)         // or q.Run; unaffected by later log entries
 //
-// The state machine has a Partition, and tells it what is committed: Hide before, and Show after.
+// The state machine embeds a Partition. It calls BeginPublish before each batch is committed, and Publish
+// afterwards.
 package reads

@@ -12,27 +12,26 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Evaluating is an Evaluate under way: Pin, which runs under the leader's lease,
-// fixes the state, Run computes the answer, Close lets the state go. It belongs to
-// one goroutine at a time.
+// WriteEvaluation computes the effects of a Write without applying them. Pin fixes the state under the leader's
+// lease, Run computes the result, and Close releases the state. It is not safe for concurrent use.
 type Evaluating struct {
 	moment
 	e *command.Evaluate
-	// locked says that what the Write means is locked for its own transaction alone.
+	// locked is true if the Write's own transaction holds exclusive locks on its spans.
 	locked bool
-	// held is what the answer's rows are taken from; taken are those of this look.
+	// held is charged for the memory of the result rows. taken is the amount that the current attempt has charged.
 	held  *memory.Hold
 	taken int64
 }
 
-// Evaluate makes an Evaluate ready for Pin, of the newest state. The rows of the answer are taken
-// from held, which is the caller's to release; nil: no bound.
+// Evaluate creates an evaluation against the latest state; call Pin next. The result rows are charged to held,
+// which the caller must release. If held is nil, memory is unlimited.
 func (m *Partition) Evaluate(e *command.Evaluate, held *memory.Hold) *Evaluating {
 	return newEvaluating(moment{m: m}, e, held)
 }
 
-// EvaluateLocked is Evaluate of a Write over spans that are locked for its own transaction
-// alone, which has changed nothing in them.
+// EvaluateLocked is like Evaluate for a Write over spans that its own transaction has locked exclusively and has
+// not yet changed.
 func (m *Partition) EvaluateLocked(e *command.Evaluate, held *memory.Hold) *Evaluating {
 	q := m.Evaluate(e, held)
 	q.locked = true
@@ -41,12 +40,12 @@ func (m *Partition) EvaluateLocked(e *command.Evaluate, held *memory.Hold) *Eval
 
 func newEvaluating(state moment, e *command.Evaluate, held *memory.Hold) *Evaluating {
 	if e.Write == nil {
-		e = &command.Evaluate{Write: &command.Write{}, View: e.View} // of no table: it is refused
+		e = &command.Evaluate{Write: &command.Write{}, View: e.View} // names no table, so it will be rejected
 	}
 	return &Evaluating{moment: state, e: e, held: held}
 }
 
-// Evaluate is Partition.Evaluate in the pinned state.
+// Evaluate is like Partition.Evaluate, but uses the pinned state.
 func (p *Pinned) Evaluate(e *command.Evaluate, held *memory.Hold) (*Evaluating, error) {
 	if err := p.use(); err != nil {
 		return nil, err
@@ -54,8 +53,8 @@ func (p *Pinned) Evaluate(e *command.Evaluate, held *memory.Hold) (*Evaluating, 
 	return newEvaluating(p.moment(), e, held), nil
 }
 
-// Pin fixes the state as it is now. It may be called again, before Run. In a pinned
-// state it does nothing.
+// Pin fixes the current state for the evaluation. It may be called again before Run. It does nothing for an
+// evaluation on a PinnedState.
 func (q *Evaluating) Pin() error {
 	if q.pinned != nil {
 		return nil
@@ -68,15 +67,15 @@ func (q *Evaluating) hasIntents(n *newest) bool {
 	return !q.locked && n.hasIntents(q.e.Write.Targets, q.e.Write.Spans) || n.partHasIntents(q.e.View.Checks)
 }
 
-// Close lets the state go. Calling it again is harmless.
+// Close releases the state. It may be called more than once.
 func (q *Evaluating) Close() { q.unpin() }
 
-// Run computes the answer. A refusal as Awaited, in the newest state, says that
-// an object is on its way or a transaction has staged a change of one: it is to be
-// begun again after Events.Arrived. The returned error is that of ctx or of storage.
+// Run computes the result. On the latest state, a rejection with command.Awaited means that an object is still
+// moving here or has a staged change. The caller should then retry after Events.Arrived. The returned error is
+// ctx's error or a storage error.
 //
-// The effects are bounded as those of a Write are; a Write with Spans that reaches
-// the bounds has Result.Rest, one with Targets fails with 54000.
+// The effects have the same limits as those of a Write. A Write with Spans that reaches them sets Result.Rest, and
+// one with Targets fails with SQLSTATE 54000.
 func (q *Evaluating) Run(ctx context.Context) (*command.Evaluation, error) {
 	return steady(&q.moment, q.hasIntents, func() (*command.Evaluation, error) { return q.look(ctx) })
 }
@@ -105,8 +104,8 @@ func (q *Evaluating) look(ctx context.Context) (*command.Evaluation, error) {
 	return &command.Evaluation{Err: compute.AsError(err)}, nil
 }
 
-// run fills the answer. What fails as a statement fails is an error, and what fails
-// otherwise a storageFailure.
+// run fills in answer. It returns statement errors as they are, and wraps all other errors in
+// writes.StorageFailure.
 func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command.Evaluation) (err error) {
 	defer q.m.caught(&err)
 	write, view := q.e.Write, &q.e.View
@@ -141,7 +140,7 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 			return nil
 		}
 	}
-	_ = q.held.Add(ctx, -q.taken) // of a look that does not count
+	_ = q.held.Add(ctx, -q.taken) // release the memory of a discarded attempt
 	q.taken = 0
 	on := newSketch(ctx, s, view.Overlay, q.held)
 	defer func() { q.taken = on.counted() }()
@@ -156,7 +155,7 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 		answer.Refusal, answer.Err = refusal, failure
 		return nil
 	}
-	w.Env.LimitWork(0) // ctx bounds it
+	w.Env.LimitWork(0) // no work limit: ctx cancels the evaluation
 	w.Env.Interrupt = ctx
 	if err := indexes.Narrow(&w.Env, &on.visibleState.State, t, write.Lookup, o.Prog, nil, q.m.Config.GroupBytes); err != nil {
 		return writes.StorageError(err)
@@ -174,7 +173,7 @@ func (q *Evaluating) run(ctx context.Context, w *compute.Worker, answer *command
 		return nil
 	}
 	if on.bytes > maxSketchBytes {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "a statement changes more than %d bytes in one partition", maxSketchBytes)
+		return pgerror.New(pgerror.ProgramLimitExceeded, "statement changes more than %d bytes in one partition", maxSketchBytes)
 	}
 	answer.Result, answer.Effects, answer.Print = o.Result, on.effects(), on.print.Print(q.index())
 	answer.Changes, answer.KeyBytes = q.changes(view), o.Spent.KeyBytes

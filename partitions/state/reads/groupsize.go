@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// GroupSize counts the rows of a group that are stored here. Each takes one from room: where that is used
-// up, or ctx ends, known is false. It may be called at any time.
+// PlacementGroupSize counts the rows of a placement group that are stored here. It decrements *room for each row.
+// known is false if *room reaches zero or ctx is cancelled first. It may be called at any time.
 func (m *Partition) GroupSize(ctx context.Context, group object.ID, room *int) (size stored.Size, known bool, err error) {
 	space := m.Reading.Load()
 	if space == nil {

@@ -6,13 +6,15 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// What is hidden (objects.Hidden) changes a few times in a load or the move of a large group, and each reader has to know it for the very
-// state that it sees. It loads Partition.hidden before it looks at the store: where that is still the same afterwards, it holds.
+// The hidden spans (objects.HiddenSpans) change a few times during a bulk load or the move of a large placement
+// group. Each reader needs the spans that match exactly the state that it reads. It loads Partition.hidden before
+// reading the store, and the value is valid if the pointer is unchanged afterwards.
 
-// HiddenChanges is called before the batch is committed that changes what is hidden. ShowHidden follows the commit.
+// InvalidateHidden must be called before committing a batch that changes the hidden spans. Call PublishHidden after
+// the commit.
 func (m *Partition) HiddenChanges() { m.hidden.Store(nil) }
 
-// ShowHidden tells readers what is hidden, if it has changed.
+// PublishHidden publishes the hidden spans to readers if they were invalidated.
 func (m *Partition) ShowHidden(h objects.Hidden) {
 	if m.hidden.Load() == nil {
 		changed := h
@@ -20,7 +22,8 @@ func (m *Partition) ShowHidden(h objects.Hidden) {
 	}
 }
 
-// hiddenIn returns what is hidden in a snapshot. before is Partition.hidden as it was before that was taken.
+// hiddenIn returns the hidden spans of a snapshot. before is the value of Partition.hidden from before the snapshot
+// was taken.
 func (m *Partition) hiddenIn(snap storage.Reader, before *objects.Hidden) (objects.Hidden, error) {
 	if before != nil && before == m.hidden.Load() {
 		return *before, nil
@@ -28,7 +31,8 @@ func (m *Partition) hiddenIn(snap storage.Reader, before *objects.Hidden) (objec
 	return stored.ReadHidden(snap)
 }
 
-// lately is the newest state for who gives advice only: it is of no one moment.
+// unpinnedState returns a view of the latest state that is not a consistent snapshot. It is suitable only for
+// hints.
 func (m *Partition) lately(space *storage.Space) (stored.Visible, error) {
 	hidden, err := m.hiddenIn(space, m.hidden.Load())
 	return stored.NewVisible(space, hidden, nil, nil), err

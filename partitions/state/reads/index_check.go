@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 )
 
-// CheckIndexes compares the entries of local indexes with the objects that they are of, as far as the indexes are
-// built, and so the heads of large rows. Nothing may be applied meanwhile.
+// CheckIndexes verifies the built parts of all local indexes, and the summaries of large rows, against the objects.
+// No log entry may be applied during the check.
 func (m *Partition) CheckIndexes() error {
 	space := m.Reading.Load()
 	if space == nil {
@@ -41,7 +41,7 @@ func (m *Partition) CheckIndexes() error {
 	return indexes.CheckHeads(published, snap)
 }
 
-// checkIndexes answers a read that asks for what does not agree.
+// checkIndexes answers a read that asks for the mismatches between a table and its local indexes.
 func (q *Query) checkIndexes(ctx context.Context) error {
 	if err := q.gather.Finish(); err != nil {
 		return err

@@ -16,43 +16,42 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// joiner pairs the objects that a read looks at with those of other tables in their groups
-// (command.Join). Of the group at hand it looks up a few of these by their keys, and then keeps
-// them all; where there is no room for that it goes on to look them up.
+// colocatedJoin joins the objects of a read with objects of other tables in the same placement group (see
+// command.Join). In each placement group it starts with a few key lookups, and then builds a hash table of the
+// other table's rows. If the hash table does not fit in memory, it continues with lookups.
 type joiner struct {
 	q      *Query
 	state  stored.Visible
 	tables []joinedTable
-	group  []byte      // what the keys of the group at hand begin with
-	held   memory.Hold // by what is kept
-	rows   memory.Hold // by rows of one object that the chunk has no room for
-	full   bool        // the chunk is
+	group  []byte      // key prefix of the current placement group
+	held   memory.Hold // memory of the hash tables
+	rows   memory.Hold // memory of one object's joined rows that overflow the result chunk
+	full   bool        // the result chunk is full
 }
 
-// maxJoinLookUps is how many objects of a group are paired by looking others up, before those are read
-// all together.
+// maxJoinLookUps is the number of key lookups in one placement group after which the join builds a hash table.
 const maxJoinLookUps = 8
 
-// joinedTable is one of the tables that are joined.
+// joinedTable holds the join state for one inner table.
 type joinedTable struct {
 	*command.Join
 	t       *schema.Table
-	needed  datum.Columns // of its own
-	columns []int         // that are needed, by their places in the row
+	needed  datum.Columns // needed columns, numbered within this table
+	columns []int         // needed columns, as positions in the joined row
 
-	key      []byte // of the row at hand: the values of Left
-	keyed    int    // how much of it a look-up goes by
-	matched  bool   // the row at hand was
-	kept     bool   // the table's part of the group is
-	tooLarge bool   // it cannot be
-	lookUps  int    // in this group
+	key      []byte // encoded values of Left for the current row
+	keyed    int    // length of the prefix of key that a lookup uses
+	matched  bool   // the current row has found a match
+	kept     bool   // the table's rows in this placement group are in the hash table
+	tooLarge bool   // the hash table did not fit in memory
+	lookUps  int    // lookups done in the current placement group
 	first    map[string]int32
-	next     []int32 // row with the same key; -1: none
+	next     []int32 // next row with the same key, or -1
 	values   []datum.Datum
 	bytes    int64
 }
 
-// startJoins makes the read one that joins, or refuses it where the groups are not whole.
+// startJoins sets up the read's joins. It rejects the read if a placement group is not entirely in this partition.
 func (q *Query) startJoins() error {
 	if len(q.read.Targets) > 0 || len(q.overlay) > 0 || q.read.View.Track || !q.t.Desc.Grouped() {
 		return pgerror.New(pgerror.InternalError, "malformed read: these objects cannot be joined")
@@ -63,7 +62,7 @@ func (q *Query) startJoins() error {
 		join := &q.prog.Joins[i]
 		t, refusal := q.schema.Planned(join.Table, join.Schema)
 		if refusal != nil {
-			q.refusal = &command.Refusal{Reason: command.Apart} // who reads the table by itself deals with it
+			q.refusal = &command.Refusal{Reason: command.Apart} // a separate read of that table will handle the mismatch
 			return nil
 		}
 		if join.Base != width || t.Desc.Placement.Group.ID != q.t.Desc.Placement.Group.ID {
@@ -94,8 +93,8 @@ func newJoinedTable(join *command.Join, t *schema.Table, needed datum.Columns) j
 	return out
 }
 
-// wholeGroups reports whether each group whose objects the read may see is in the partition. One that has left, but not
-// arrived, is taken not to be.
+// placementGroupsComplete reports whether every placement group that the read may see is in this partition. A
+// placement group that has left but not yet arrived counts as absent.
 func (q *Query) wholeGroups() (bool, error) {
 	group := q.t.Desc.Placement.Group.ID
 	return command.AllSpans(&q.worker.Env, q.read.Spans, q.read.Table, func(s command.Span) (bool, error) {
@@ -118,7 +117,7 @@ func (q *Query) wholeGroups() (bool, error) {
 	})
 }
 
-// joinsIntents is hasIntents for what a read of the newest state is to join.
+// joinHasIntents reports whether the joined tables have write intents in the placement groups that the read covers.
 func (q *Query) joinsIntents() bool {
 	if len(q.read.Spans) == 0 || q.m.intents.Count() == 0 || !q.t.Desc.Grouped() {
 		return false
@@ -136,11 +135,12 @@ func (q *Query) joinsIntents() bool {
 	return q.newest.hasIntents(nil, spans)
 }
 
-// maxJoinedSpans is about how many ranges joinsIntents asks for. Beyond that they have the groups between them, too.
+// maxJoinedSpans is the approximate number of spans that joinHasIntents checks. Beyond it, spans are merged and
+// also cover the placement groups in between.
 const maxJoinedSpans = 1 << 12
 
-// joinedTables are those that the read may join. A large program is not decoded for that: here nothing could end it, and no
-// budget would count it.
+// joinedTables returns the tables that the read may join. It does not decode a large pushed-down expression,
+// because decoding here could be neither cancelled nor charged to a budget.
 func (q *Query) joinedTables() (tables []object.TableID) {
 	if len(q.read.Program) > compute.MaxBoundedBytes {
 		return q.schema.Members[q.t.Desc.Placement.Group.ID]
@@ -153,7 +153,7 @@ func (q *Query) joinedTables() (tables []object.TableID) {
 	return tables
 }
 
-// pair takes the object in Env.Row with all that it is joined with.
+// joinRow adds all joined rows for the object in Env.Row to the result.
 func (j *joiner) pair(id []byte) error {
 	if key := id[len(id)-len(object.ID(id).Key()):]; j.group == nil || !bytes.HasPrefix(key, j.group) {
 		j.enter(object.ID(id))
@@ -167,7 +167,7 @@ func (j *joiner) pair(id []byte) error {
 	return err
 }
 
-// enter begins with the group of an object.
+// enterPlacementGroup resets the join state for the placement group of id.
 func (j *joiner) enter(id object.ID) {
 	j.group = []byte(j.q.t.Desc.DirectoryID(id).Key())
 	for i := range j.tables {
@@ -176,7 +176,7 @@ func (j *joiner) enter(id object.ID) {
 	}
 }
 
-// match joins the row with the tables from the i-th on.
+// match joins the current row with the tables from index i onwards.
 func (j *joiner) match(i int) error {
 	if i > 0 && j.tables[i-1].Where != nil {
 		if ok, err := j.q.worker.Holds(j.tables[i-1].Where); err != nil || !ok {
@@ -213,7 +213,7 @@ func (j *joiner) match(i int) error {
 	return j.match(i + 1)
 }
 
-// add takes the joined row. What the chunk has no room for goes into the next one.
+// add adds the joined row to the result. Rows that do not fit into the current chunk go into the next one.
 func (j *joiner) add() error {
 	g := &j.q.gather
 	err := g.Add()
@@ -227,7 +227,7 @@ func (j *joiner) add() error {
 	return nil
 }
 
-// find pairs the row with the objects of the i-th table that have its keys.
+// find joins the current row with the objects of table i that have the same join key.
 func (j *joiner) find(i int) error {
 	t := &j.tables[i]
 	if !t.kept && !t.tooLarge {
@@ -253,7 +253,8 @@ func (j *joiner) find(i int) error {
 	return nil
 }
 
-// try goes on with an object of the i-th table, if it matches. more is false where others do not matter.
+// tryMatch continues the join with the current object of table i if it satisfies the join condition. more is false
+// if further matches are irrelevant.
 func (j *joiner) try(i int) (more bool, err error) {
 	w, t := j.q.worker, &j.tables[i]
 	if err := w.Env.Spend(compute.RowWork); err != nil {
@@ -269,10 +270,10 @@ func (j *joiner) try(i int) (more bool, err error) {
 	return true, j.match(i + 1)
 }
 
-// lookUp is find in the state.
+// lookUp is like find, but reads from the store instead of the hash table.
 func (j *joiner) lookUp(i int) error {
 	t := &j.tables[i]
-	wanted := slices.Clone(t.key) // the buffer is for the keys of what is found
+	wanted := slices.Clone(t.key) // t.key is overwritten for each object found
 	return j.walk(t, wanted[:t.keyed], func(int) (bool, error) {
 		whole, err := t.keyOf(j.q.worker, t.Right)
 		if err != nil || !whole || !bytes.Equal(t.key, wanted) {
@@ -282,7 +283,7 @@ func (j *joiner) lookUp(i int) error {
 	})
 }
 
-// keep reads all objects of a table in the group, if there is room for them.
+// buildHashTable loads all of t's objects in the current placement group into a hash table, if they fit in memory.
 func (j *joiner) keep(t *joinedTable) error {
 	t.first, t.kept = make(map[string]int32), true
 	wanted := slices.Clone(t.key)
@@ -306,7 +307,8 @@ func (j *joiner) keep(t *joinedTable) error {
 	return err
 }
 
-// insert keeps the object in a row under its key, and returns about what that takes beside its texts.
+// insert adds the object in row to the hash table. It returns the approximate memory used, excluding the data of
+// strings.
 func (t *joinedTable) insert(row []datum.Datum) int64 {
 	at := int32(len(t.next))
 	size := int64(16 + 48*len(t.columns))
@@ -323,14 +325,14 @@ func (t *joinedTable) insert(row []datum.Datum) int64 {
 	return size
 }
 
-// forget lets go of what is kept.
+// dropHashTable frees the hash table.
 func (t *joinedTable) forget(held *memory.Hold) {
-	_ = held.Add(context.Background(), -t.bytes) // what is given back is not refused
+	_ = held.Add(context.Background(), -t.bytes) // releasing memory cannot fail
 	t.first, t.next, t.values, t.kept, t.bytes = nil, nil, nil, false, 0
 }
 
-// walk calls visit for the objects of a table in the group whose keys go on with some bytes: with each in
-// the row, and its size.
+// walk scans t's objects in the current placement group whose keys continue with the given prefix. For each object
+// that passes the filter, it decodes the object into the joined row and calls visit with its size.
 func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more bool, err error)) (err error) {
 	if err := j.q.worker.Env.Spend(command.SeekWork); err != nil {
 		return err
@@ -370,7 +372,7 @@ func (j *joiner) walk(t *joinedTable, key []byte, visit func(size int) (more boo
 	}
 }
 
-// keyOf evaluates keys into t.key. They are not whole where one is NULL, which equals nothing.
+// keyOf evaluates the join keys into t.key. whole is false if one of them is NULL, which matches nothing.
 func (t *joinedTable) keyOf(w *compute.Worker, keys []expr.Expr) (whole bool, err error) {
 	t.key = t.key[:0]
 	for i, x := range keys {

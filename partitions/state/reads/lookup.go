@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// lookUp narrows a read to what its look-up finds.
+// applyIndexLookup restricts the read to the objects that its index lookup finds.
 func (q *Query) lookUp() error {
 	l, env := q.read.Lookup, &q.worker.Env
 	first := q.gather.FirstOf()
@@ -34,7 +34,7 @@ func (q *Query) lookUp() error {
 		if !conflicts.Counts(accepted, err) {
 			return false, err
 		}
-		return q.overlay.find(id) == nil, nil // otherwise another one is shown
+		return q.overlay.find(id) == nil, nil // otherwise the overlay replaces this object
 	})
 	if err != nil || !whole {
 		return err

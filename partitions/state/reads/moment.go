@@ -13,40 +13,40 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// moment is the state that one call sees: the newest when it was pinned, or that of a
-// Pinned.
+// readView is the state that one request sees: either the latest state at the time of pinning, or a PinnedState.
 //
-// A snapshot costs more than a look at an object. A call that looks at few sees the newest
-// state without one: torn tells at its end whether anything has changed meanwhile, and
-// then it looks again, in the end at a snapshot. What it sees so may be newer than what was
-// there when it was pinned, as if it had come a little later: see Later.
+// A snapshot costs more than a point lookup, so a request with few lookups reads the latest state optimistically,
+// without one. Afterwards, torn reports whether the state changed during the request. If so, the request is
+// retried, ultimately on a snapshot. An optimistic read may see a newer state than the pinned one, as if it had
+// arrived slightly later; see MayBeNewerThanPin.
 type moment struct {
 	m       *Partition
 	schema  *schema.Schema
 	refusal *command.Refusal
 	snap    *storage.Snapshot
 	newest  newest
-	pinned  *Pinned // whose the snapshot is; nil where it is the call's own
+	pinned  *Pinned // owner of snap; nil if the request has its own snapshot
 
-	space  *storage.Space // without a snapshot; nil otherwise
-	turn   uint64         // of the machine, when the call began to look at space
-	points int            // that it may look at there
-	looks  int            // at space
+	space  *storage.Space // set only for an optimistic read, which has no snapshot
+	turn   uint64         // Partition.publishSeq when the optimistic read began
+	points int            // number of objects that the optimistic read may look up
+	looks  int            // lookups that the optimistic read has made
 
-	loose     bool   // it was pinned without a snapshot, at first
-	firstTurn uint64 // of the machine, then
+	loose     bool   // the request was first pinned without a snapshot
+	firstTurn uint64 // Partition.publishSeq at that first pin
 }
 
-// Later reports whether what the call has seen may be newer than what was there when it was pinned. It counts then only if
-// the replica still leads: a follower may have applied what its leader does not show yet.
+// MayBeNewerThanPin reports whether the request may have seen a newer state than the one that was pinned. The
+// result is then valid only if this replica is still the leader, because a follower may have applied entries that
+// its leader has not yet published.
 func (c *moment) Later() bool {
 	return c.loose && (c.firstTurn%2 != 0 || c.m.turn.Load() != c.firstTurn)
 }
 
-// maxPoints bounds the objects that a call looks at without a snapshot.
+// maxOptimisticLookups limits the objects that a request may look up without a snapshot.
 const maxPoints = 16
 
-// points counts the objects that a call looks at; 0 where it needs a snapshot.
+// countPointLookups returns the number of objects that a request looks up, or 0 if the request needs a snapshot.
 func points(targets []command.Target, spans []command.Span, checks *command.Part) int {
 	n := len(targets)
 	if checks != nil {
@@ -58,8 +58,8 @@ func points(targets []command.Target, spans []command.Span, checks *command.Part
 	return n
 }
 
-// pin fixes the newest state for a call that looks at so many points, unless hasIntents says
-// that it has to wait.
+// pin fixes the latest state for a request with the given number of point lookups. If hasIntents reports that the
+// request must wait, pin records a rejection instead.
 func (c *moment) pin(points int, hasIntents func(*newest) bool) error {
 	c.unpin()
 	c.refusal = nil
@@ -75,10 +75,10 @@ func (c *moment) pin(points int, hasIntents func(*newest) bool) error {
 	return c.fix(space, points)
 }
 
-// fix is pin where nothing has intents.
+// pinState is the part of pin that follows the check for write intents.
 func (c *moment) fix(space *storage.Space, points int) (err error) {
 	turn := c.m.turn.Load()
-	if points > 1 && turn%2 != 0 { // an entry is about to be shown
+	if points > 1 && turn%2 != 0 { // a log entry is about to be published
 		runtime.Gosched()
 		turn = c.m.turn.Load()
 	}
@@ -90,13 +90,13 @@ func (c *moment) fix(space *storage.Space, points int) (err error) {
 	} else if c.snap, err = c.newest.snapshot(space); err != nil {
 		return err
 	}
-	// What was published before the snapshot was taken is in it.
+	// The snapshot contains everything that was published before it was taken.
 	c.schema = c.m.Published.Load()
 	return nil
 }
 
-// torn reports whether what was seen may not be of one moment: it does not count then. One
-// look sees one moment.
+// torn reports whether an optimistic read may have seen more than one state, in which case its result must be
+// discarded. A single lookup is always atomic.
 func (c *moment) torn() bool {
 	switch {
 	case c.space == nil:
@@ -107,8 +107,8 @@ func (c *moment) torn() bool {
 	return c.looks > 1 && (c.turn%2 != 0 || c.m.turn.Load() != c.turn || c.newest.partial())
 }
 
-// steady computes something of the pinned state, and once more where what was seen was torn;
-// where it is again, at a snapshot.
+// readConsistently runs look on the pinned state. If the read was torn, it retries once optimistically and then on
+// a snapshot.
 func steady[T any](c *moment, hasIntents func(*newest) bool, look func() (*T, error)) (*T, error) {
 	out, err := look()
 	for points := c.points; c.torn(); points = 0 {
@@ -132,7 +132,7 @@ func (c *moment) unpin() {
 	c.snap = nil
 }
 
-// visibleStateOf is what a View means in the state.
+// visibleStateOf returns the objects that are visible in this read view under the request's options v.
 func (c *moment) visibleStateOf(v *command.View) (stored.Visible, error) {
 	switch {
 	case c.pinned != nil:
@@ -146,7 +146,7 @@ func (c *moment) visibleStateOf(v *command.View) (stored.Visible, error) {
 	return stored.Visible{}, storage.ErrClosed
 }
 
-// comparison compares with what is to be seen in the state.
+// newValidator returns a validator that checks read sets against s.
 func (c *moment) comparison(ctx context.Context, s stored.Visible, w *compute.Worker) conflicts.Comparison {
 	return conflicts.Comparison{
 		Schema: c.schema, VisibleState: s, Worker: w, Ctx: ctx, Touched: s.Stored().LastTouched,
@@ -154,10 +154,10 @@ func (c *moment) comparison(ctx context.Context, s stored.Visible, w *compute.Wo
 	}
 }
 
-// gaps has a state remember where no objects are, since new ones often come together. The function that it returns ends
-// that. The looks spend of m.
+// cacheEmptyRanges makes s remember key ranges that are known to be empty, because new objects often have adjacent
+// keys. Seeks are charged to m. Call the returned function when done.
 func (c *moment) gaps(s *stored.Visible, m storage.Meter) (end func()) {
-	if c.space != nil { // it may change, and few are looked for
+	if c.space != nil { // an optimistic read sees a changing state and makes few lookups
 		return func() {}
 	}
 	g := &storage.Gaps{Reader: &storage.Metered{Reader: s.Reader, Meter: m}}
@@ -165,7 +165,7 @@ func (c *moment) gaps(s *stored.Visible, m storage.Meter) (end func()) {
 	return func() { _ = g.Close() }
 }
 
-// index is that of an entry that the state contains.
+// index returns the index of a log entry that the state is known to contain.
 func (c *moment) index() uint64 {
 	if c.pinned != nil {
 		return c.pinned.index

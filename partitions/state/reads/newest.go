@@ -8,29 +8,29 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// newest is a look at the newest state: what has to be known of it beside a snapshot.
-// begin, hasIntents and snapshot are called in this order, under the lease.
+// latestState holds the information, apart from the snapshot, that a read of the latest state needs. Call begin,
+// hasIntents and snapshot in that order, under the leader's lease.
 type newest struct {
 	m     *Partition
-	index uint64 // of an entry that the snapshot contains
-	added uint64 // of the intents, before they were asked
-	stale bool   // the intents were not asked
-	torn  bool   // the snapshot may have a part of a transaction
+	index uint64 // index of a log entry that the snapshot contains
+	added uint64 // WriteIntents.Added before the intents were checked
+	stale bool   // this is a stale read, which does not check intents
+	torn  bool   // the snapshot may contain a partly applied transaction
 
-	hidden *objects.Hidden // of the partition, when the look began
+	hidden *objects.Hidden // the partition's hidden spans when the read began
 }
 
 func (n *newest) begin(m *Partition) {
 	*n = newest{m: m, added: m.intents.Added(), hidden: m.hidden.Load()}
 }
 
-// hasIntents reports whether the read has to wait, because a transaction that may have been answered as
-// committed has staged changes of what it means. Events.Arrived tells when to ask again.
+// hasIntents reports whether the read must wait, because its objects have staged changes of a transaction that may
+// already have been acknowledged as committed. Events.Arrived signals when to retry.
 func (n *newest) hasIntents(targets []command.Target, spans []command.Span) bool {
 	return n.m.intents.Cover(targets, spans)
 }
 
-// partHasIntents is hasIntents for what a transaction has read; nil: nothing.
+// partHasIntents is like hasIntents for a transaction's read set. p may be nil.
 func (n *newest) partHasIntents(p *command.Part) bool {
 	if p == nil || n.m.intents.Count() == 0 {
 		return false
@@ -50,14 +50,13 @@ func (n *newest) partHasIntents(p *command.Part) bool {
 	return false
 }
 
-// partial reports whether the store may have a part of a transaction: what has been staged
-// since the intents were asked may be carried out in part. A large transaction is, in several
-// entries.
+// mayBePartial reports whether the store may contain a partly applied transaction. A large transaction is applied
+// over several log entries, so this is possible if anything was staged after the intents were checked.
 func (n *newest) partial() bool {
 	return n.stale && n.m.intents.Count() > 0 || n.m.intents.Added() != n.added
 }
 
-// snapshot takes the snapshot.
+// snapshot takes a snapshot and records whether it may contain a partly applied transaction.
 func (n *newest) snapshot(space *storage.Space) (*storage.Snapshot, error) {
 	n.index = n.m.shown.Load()
 	n.torn = n.partial()
@@ -66,7 +65,8 @@ func (n *newest) snapshot(space *storage.Space) (*storage.Snapshot, error) {
 	return snap, err
 }
 
-// visibleState is what is to be seen in the snapshot.
+// visibleState returns the objects that are visible in the snapshot, including the remaining effects of partly
+// applied transactions.
 func (n *newest) visibleState(snap *storage.Snapshot) (stored.Visible, error) {
 	hidden, err := n.m.hiddenIn(snap, n.hidden)
 	var partial []object.TransactionID

@@ -15,10 +15,11 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/schema"
 )
 
-// overlay is the objects that a transaction sees by its own writes, ascending by id.
+// writeOverlay holds a transaction's own uncommitted writes, sorted by id. A read sees them instead of the stored
+// objects.
 type overlay []command.Overlaid
 
-// check refuses overlays that no executor sends.
+// check rejects malformed overlays.
 func (o overlay) check(env *expr.Env, t *schema.Table) error {
 	if len(o) == 0 {
 		return nil
@@ -41,7 +42,7 @@ func (o overlay) check(env *expr.Env, t *schema.Table) error {
 	return nil
 }
 
-// find finds an object; nil where it is not in the overlay.
+// find returns the overlay's version of an object, or nil if it has none.
 func (o overlay) find(id object.ID) *command.Overlaid {
 	if i, found := o.search(id); found {
 		return &o[i]
@@ -65,7 +66,7 @@ func (o overlay) in(s command.Span) overlay {
 	return o[from:to]
 }
 
-// first returns the first object of a direction; nil where there is none.
+// first returns the first object in scan direction, or nil if the overlay is empty.
 func (o overlay) first(reverse bool) *command.Overlaid {
 	switch {
 	case len(o) == 0:
@@ -76,7 +77,7 @@ func (o overlay) first(reverse bool) *command.Overlaid {
 	return &o[0]
 }
 
-// rest is the overlay without the first object of a direction.
+// rest returns the overlay without its first object in scan direction.
 func (o overlay) rest(reverse bool) overlay {
 	if reverse {
 		return o[:len(o)-1]
@@ -84,9 +85,9 @@ func (o overlay) rest(reverse bool) overlay {
 	return o[1:]
 }
 
-// compareHeads says which comes first of a walk and an overlay in the same direction: the
-// object of the walk, if ok, where it is less than 0, that of the overlay, if it is not
-// nil, where it is greater. Where it is 0 they are the same.
+// compareHeads compares the iterator's current object (valid if ok) with the overlay's next object o (nil if there
+// is none), in scan direction. The result is negative if the iterator's object comes first, positive if o does, and
+// 0 if they have the same id.
 func compareHeads(w *objects.Walker, ok bool, o *command.Overlaid, reverse bool) int {
 	switch {
 	case o == nil:
@@ -101,7 +102,7 @@ func compareHeads(w *objects.Walker, ok bool, o *command.Overlaid, reverse bool)
 	return order
 }
 
-// visitOverlaid is visitSpan where the overlay has objects in the span.
+// visitOverlaid is visitSpan for a span in which the overlay has objects.
 func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) error {
 	reverse := q.read.Reverse
 	ok, err := w.Next()
@@ -134,19 +135,20 @@ func (q *Query) visitOverlaid(s *command.Span, w *objects.Walker, over overlay) 
 	}
 }
 
-// lookAtBoth looks at what comes first. It returns its id with errors that stop there.
+// processMerged processes the stored object or the overlay object, whichever comes first. If it returns an error
+// that stops the scan, it also returns the object's id.
 func (q *Query) lookAtBoth(w *objects.Walker, o *command.Overlaid, before int) (object.ID, error) {
 	if before < 0 {
 		err := q.lookAt(w)
 		if err == nil {
-			return "", nil // nobody asks
+			return "", nil // the id is needed only with an error
 		}
 		return object.ID(w.ID), err
 	}
 	own := objects.Record{Version: o.Version, Row: o.Row}
 	if before == 0 {
 		own.Revision = w.Record.Revision
-		if q.read.View.Track { // it is read, though it is not shown
+		if q.read.View.Track { // the stored object joins the read set even though it is not returned
 			accepted, err := q.accepts(w.Record)
 			if err != nil && !stopsAt(err) {
 				return o.ID, err

@@ -18,7 +18,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Config bounds what readers use. All of it is set; see state.Limits.
+// Config holds the resource limits for readers. It has no defaults; state.Limits documents the fields.
 type Config struct {
 	ChunkBytes, GroupBytes, RecentBytes, ColumnBytes int
 	Programs                                         *compute.Cache
@@ -28,7 +28,8 @@ type Config struct {
 	Panicked func(cause any, stack []byte)
 }
 
-// Partition is what readers have of a partition. The goroutine that applies changes it, and readers run beside it.
+// Partition is the part of a partition's state that readers use. The apply goroutine updates it while readers run
+// concurrently.
 type Partition struct {
 	Config     Config
 	Programs   *compute.Cache
@@ -40,22 +41,23 @@ type Partition struct {
 
 	Published atomic.Pointer[schema.Schema]
 	Reading   atomic.Pointer[storage.Space]
-	shown     atomic.Uint64                  // index of an entry that readers see, with all before it
-	turn      atomic.Uint64                  // odd while what was applied is about to be shown; see moment
-	hidden    atomic.Pointer[objects.Hidden] // nil while it changes; another pointer after each change
+	shown     atomic.Uint64                  // readers see all log entries up to this index
+	turn      atomic.Uint64                  // seqlock counter, odd while applied changes await publication; see readView
+	hidden    atomic.Pointer[objects.Hidden] // nil during a change, and a new pointer after each change
 	underway  underway
 
 	mu    sync.Mutex
 	sizes map[object.TableID]stored.Size // guarded by mu
 }
 
-// Configure makes it ready for Reset. intents are those of transactions that are under way.
+// Configure initializes the partition and must be called before Reset. intents holds the write intents of in-flight
+// transactions.
 func (m *Partition) Configure(c Config, intents *locks.Intents) {
 	m.Config, m.intents = c, intents
 	m.Programs, m.columns = c.Programs, columns.New(c.ColumnBytes)
 }
 
-// Reset forgets what is kept in memory, until Start.
+// Reset drops the cached state. Call Start to serve reads from the new state.
 func (m *Partition) Reset() {
 	m.Begun()
 	m.Hide()
@@ -65,7 +67,8 @@ func (m *Partition) Reset() {
 	m.columns.Reset()
 }
 
-// Start shows what is in a space. index is that of the last entry that has touched a table, or a later one.
+// Start publishes the state in space to readers. index must be at least the index of the last log entry that
+// changed a table.
 func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, sizes map[object.TableID]stored.Size, u *Underway) {
 	m.mu.Lock()
 	m.sizes = maps.Clone(sizes)
@@ -78,13 +81,14 @@ func (m *Partition) Start(space *storage.Space, s *schema.Schema, index uint64, 
 	m.turn.Store((m.turn.Load() | 1) + 1)
 }
 
-// Begun is called before the batch that has a new transaction or move is committed.
+// NoteInFlight must be called before committing a batch that contains a new transaction or move.
 func (m *Partition) Begun() { m.underway.add() }
 
-// Hide says that what is about to be committed is not all shown until Show.
+// BeginPublish signals that a batch is about to be committed. Optimistic reads cannot assume a consistent state
+// until Publish is called.
 func (m *Partition) Hide() { m.turn.Store(m.turn.Load() | 1) }
 
-// Show shows all up to an entry. s is nil where the schema is as it was, and so is u.
+// Publish makes all log entries up to index visible to readers. s and u are nil if they have not changed.
 func (m *Partition) Show(index uint64, s *schema.Schema, u *Underway) {
 	m.Changes.Open(index)
 	m.Cache.Committed()
@@ -96,7 +100,7 @@ func (m *Partition) Show(index uint64, s *schema.Schema, u *Underway) {
 	m.turn.Store((m.turn.Load() + 1) &^ 1)
 }
 
-// Resize publishes the sizes of some tables. Those that are not in sizes are gone.
+// PublishSizes publishes the sizes of the given tables. A table that is missing from sizes is empty or dropped.
 func (m *Partition) Resize(tables []object.TableID, sizes map[object.TableID]stored.Size) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -110,14 +114,14 @@ func (m *Partition) Resize(tables []object.TableID, sizes map[object.TableID]sto
 	}
 }
 
-// Sizes returns what the partition holds of each table.
+// Sizes returns the size of each table in this partition.
 func (m *Partition) Sizes() map[object.TableID]stored.Size {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.sizes)
 }
 
-// Average is how many bytes the rows of a table have.
+// AverageRowBytes returns the average size of a table's rows.
 func (m *Partition) Average(id object.TableID) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +129,7 @@ func (m *Partition) Average(id object.TableID) int {
 	return int(s.Bytes / max(s.Objects, 1))
 }
 
-// objects is how many objects of a table there are, or were a moment ago.
+// objectCount returns the number of objects in a table. The value may be slightly out of date.
 func (m *Partition) objects(id object.TableID) int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

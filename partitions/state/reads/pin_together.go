@@ -4,9 +4,10 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// PinTogether pins partitions of one group at one moment, under the leader's lease: an entry of the log changes all of them
-// at once, so one look at the store is enough. It gives nil where an entry is just being shown, or where transactions or
-// moves are under way, which have to be asked about at all partitions that they are of.
+// PinTogether pins several partitions of one Raft group at the same instant. It must be called under the leader's
+// lease. One snapshot of the store suffices, because a log entry changes all of these partitions atomically. It
+// returns nil if a log entry is being published. It also returns nil if transactions or moves are in flight,
+// because their status must be checked at all their participants.
 func PinTogether(partitions []*Partition) ([]*Pinned, error) {
 	pinned, spaces := make([]*Pinned, len(partitions)), make([]*storage.Space, len(partitions))
 	turns := make([]uint64, len(partitions))
@@ -39,7 +40,8 @@ func PinTogether(partitions []*Partition) ([]*Pinned, error) {
 	return pinned, nil
 }
 
-// Rest gives back what only makes the next read faster. It is called where nobody reads for long.
+// ReleaseCaches frees resources that only speed up the next read. Call it when the pinned state has been idle for a
+// while.
 func (p *Pinned) Rest() {
 	if p.use() == nil {
 		p.snap.Rest()

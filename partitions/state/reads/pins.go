@@ -13,36 +13,35 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// ErrUnpinned is returned by methods of a Pinned that was closed. What was to be
-// read from it has to be started over.
-var ErrUnpinned = errors.New("state: the pinned state was let go")
+// ErrUnpinned is returned by the methods of a closed PinnedState. The caller must restart its read.
+var ErrUnpinned = errors.New("state: pinned state was released")
 
-// Pinned is the state of the partition at one moment, for any number of reads. Its
-// methods may be called from many goroutines. It keeps old data from being freed:
-// its owner closes it soon. Reads that have begun keep it until they are closed.
+// PinnedState is a snapshot of a partition that any number of reads can share. It is safe for concurrent use. It
+// prevents old data from being freed, so its owner should close it promptly. Reads that have already started keep
+// it alive until they are closed.
 type Pinned struct {
 	m      *Partition
 	snap   *storage.Snapshot
 	schema *schema.Schema
 	index  uint64
-	idle   bool            // it has no transactions or moves to list
-	known  *Underway       // what it has of these; nil: the store is asked
-	hidden *objects.Hidden // of the partition, before the snapshot
+	idle   bool            // the state has no open transactions or moves
+	known  *Underway       // open transactions and moves; nil if they must be read from snap
+	hidden *objects.Hidden // the partition's hidden spans before the snapshot was taken
 
-	mu     sync.Mutex // guards what follows
-	users  int        // queries under way, and the owner until Close
+	mu     sync.Mutex // guards users and closed
+	users  int        // running queries, plus one for the owner until Close
 	closed bool
 
-	listed       sync.Once // guards what follows
+	listed       sync.Once // guards the fields below
 	transactions []command.PinnedTransaction
-	staged       map[object.TransactionID]bool // those that have staged something
-	partial      []object.TransactionID        // committed, and not all of it is carried out
+	staged       map[object.TransactionID]bool // transactions that have staged changes
+	partial      []object.TransactionID        // committed transactions that are only partly applied
 	outgoing     []command.PinnedMove
 	err          error
 }
 
-// Pin pins the state as it is now. The service calls it while replication shows
-// nothing newer and under the leader's lease, so that the moment is known.
+// Pin pins the current state. The caller must hold the leader's lease and keep replication from publishing newer
+// entries, so that the snapshot's instant is known.
 func (m *Partition) Pin() (*Pinned, error) {
 	space := m.Reading.Load()
 	if space == nil {
@@ -63,12 +62,11 @@ func (m *Partition) Pin() (*Pinned, error) {
 	return p, nil
 }
 
-// Index is that of a log entry that the state contains, with all before it. It may
-// contain a few more.
+// Index returns a log index up to which the state contains all entries. It may also contain a few later ones.
 func (p *Pinned) Index() uint64 { return p.index }
 
-// Transactions returns those that the state knows: prepared, or committed and not
-// forgotten. It need not be called under the lease. The caller must not change them.
+// Transactions returns the transactions that are prepared, or committed but not forgotten, in the pinned state. It
+// does not need the lease. The caller must not modify the result.
 func (p *Pinned) Transactions() ([]command.PinnedTransaction, error) {
 	if err := p.use(); err != nil {
 		return nil, err
@@ -78,8 +76,8 @@ func (p *Pinned) Transactions() ([]command.PinnedTransaction, error) {
 	return p.transactions, p.err
 }
 
-// Outgoing returns the moves whose objects have left and that are not settled,
-// ascending. It need not be called under the lease. The caller must not change them.
+// Outgoing returns, in ascending order, the moves whose objects have left and that are not cleaned up yet. It does
+// not need the lease. The caller must not modify the result.
 func (p *Pinned) Outgoing() ([]command.PinnedMove, error) {
 	if err := p.use(); err != nil {
 		return nil, err
@@ -89,7 +87,7 @@ func (p *Pinned) Outgoing() ([]command.PinnedMove, error) {
 	return p.outgoing, p.err
 }
 
-// Arrived tells for each move whether its objects have come, in the pinned state.
+// Arrived reports for each move whether its objects have arrived in the pinned state.
 func (p *Pinned) Arrived(moves []object.LocationVersion) ([]bool, error) {
 	if err := p.use(); err != nil {
 		return nil, err
@@ -103,7 +101,7 @@ func (p *Pinned) Arrived(moves []object.LocationVersion) ([]bool, error) {
 	arrived := make([]bool, len(moves))
 	for i, move := range moves {
 		if arrived[i] = move < floor; arrived[i] {
-			continue // all moves below the floor are over, and what was noted of them is gone
+			continue // moves below the floor are complete, and their records are deleted
 		}
 		if arrived[i], err = src.Arrived(move, ""); err != nil {
 			return nil, err
@@ -112,11 +110,11 @@ func (p *Pinned) Arrived(moves []object.LocationVersion) ([]bool, error) {
 	return arrived, nil
 }
 
-// Begin makes a read of the pinned state ready: Pin of the query does nothing.
-// View.Include and View.Outgoing say what counts beside what is stored, View.Pin
-// does not matter. Nothing in it waits: a refusal as Awaited says that an object
-// had not arrived at the pinned moment, so that its value is in another partition's
-// Outgoing, or comes with a later moment.
+// Begin creates a query on the pinned state; the query's Pin method does nothing. View.Include and View.Outgoing
+// select the transactions and moves whose data is visible in addition to the stored objects. View.Pin is ignored.
+//
+// The query never waits. A rejection with command.Awaited means that an object had not arrived when the state was
+// pinned. Its value is then in another partition's outgoing moves, or in a later snapshot.
 func (p *Pinned) Begin(r *command.Read) (*Query, error) {
 	if err := p.use(); err != nil {
 		return nil, err
@@ -127,11 +125,10 @@ func (p *Pinned) Begin(r *command.Read) (*Query, error) {
 	return q, nil
 }
 
-// moment is the pinned state for a call, which keeps it until unpin.
+// newReadView returns a read view of the pinned state. The view holds the caller's reference until unpin.
 func (p *Pinned) moment() moment { return moment{m: p.m, schema: p.schema, snap: p.snap, pinned: p} }
 
-// Close lets the state go when the last read of it is closed. Calling it again is
-// harmless.
+// Close releases the state once its last read is closed. It may be called more than once.
 func (p *Pinned) Close() {
 	p.mu.Lock()
 	closed := p.closed
@@ -142,7 +139,7 @@ func (p *Pinned) Close() {
 	}
 }
 
-// use keeps the state until release.
+// retain adds a reference to the state. The caller must call release.
 func (p *Pinned) use() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +160,7 @@ func (p *Pinned) release() {
 	}
 }
 
-// visibleState is what a View means in the pinned state.
+// visibleState returns the objects that are visible in the pinned state under the request's options v.
 func (p *Pinned) visibleState(v *command.View) (stored.Visible, error) {
 	if p.list(); p.err != nil {
 		return stored.Visible{}, p.err
@@ -178,7 +175,7 @@ func (p *Pinned) visibleState(v *command.View) (stored.Visible, error) {
 	return stored.NewVisible(p.snap, hidden, include, v.Outgoing), err
 }
 
-// list reads what the state knows of transactions and moves.
+// loadInFlight loads the state's open transactions and moves on first use.
 func (p *Pinned) list() {
 	p.listed.Do(func() {
 		if p.idle {

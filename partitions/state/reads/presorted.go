@@ -6,8 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/datum"
 )
 
-// presorted counts the first terms of the order that the read's ids have: columns of the key,
-// of which those with one value only may be left out.
+// presortedTerms returns the number of leading ORDER BY terms that scanning in key order already satisfies. Primary
+// key columns that are constant in the read may be skipped.
 func (q *Query) presorted() int {
 	if q.prog.Sorted == nil || len(q.spans) == 0 {
 		return 0
@@ -27,7 +27,7 @@ func (q *Query) presorted() int {
 	return len(q.prog.OrderBy)
 }
 
-// fixedKeys counts the first columns of the key that have one value in all spans.
+// fixedKeys returns the number of leading primary key columns that have a single value across all spans.
 func (q *Query) fixedKeys() int {
 	start, end := q.spans[0].Start, q.spans[len(q.spans)-1].End
 	rest := []byte(start.Key())

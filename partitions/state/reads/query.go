@@ -17,70 +17,69 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Query is a read under way. It belongs to one goroutine at a time.
+// Query is a read in progress. It is not safe for concurrent use.
 //
-// Pin fixes the state that it reads; it is what runs under the leader's lease.
-// Next computes the chunks, from then on independent of what is applied. Close
-// lets the state go.
+// Pin fixes the state to read, and is the only step that runs under the leader's lease. Next computes the result
+// chunks, unaffected by later log entries. Close releases the state.
 type Query struct {
-	moment // fixed by Pin
+	moment // set by Pin
 	read   *command.Read
 	t      *schema.Table
-	home   bool // it is known, without a look at the snapshot, that all of its spans is here
+	home   bool // all objects of the spans are known to be here, without checking the snapshot
 
 	started   bool
 	done      bool
 	prog      *compute.Program
-	loan      *compute.Loan // of prog
+	loan      *compute.Loan // keeps prog alive
 	desk      *desk
-	worker    *compute.Worker // of desk
-	*scope                    // of desk
-	targets   []target        // left to visit
-	absent    []int           // to be told with the first chunk
-	looked    []command.Span  // as Chunk.Looked
+	worker    *compute.Worker // points into workspace
+	*scope                    // points into workspace
+	targets   []target        // targets not visited yet
+	absent    []int           // indexes of missing targets, reported with the first chunk
+	looked    []command.Span  // see Chunk.Looked
 	spans     []command.Span
 	tail      tailing
 	scanned   int64
-	reader    datum.RowReader // of the object at hand
+	reader    datum.RowReader // decodes the current object
 	gather    compute.Gatherer
-	joins     *joiner // nil: none
-	*columnar         // nil: none
+	joins     *joiner // nil if the read has no joins
+	*columnar         // nil if the column cache is not used
 }
 
-// desk is what a query works with. It is used again and again.
+// queryWorkspace holds the buffers that a query needs. Workspaces are pooled.
 type desk struct {
 	worker compute.Worker
 	scope  scope
 }
 
-// scope is what a query sees, and what it tells of that beside rows.
+// queryScope holds the state that a query sees and the read set that it reports along with its rows.
 type scope struct {
 	visibleState stored.Visible
-	metered      storage.Metered // its Reader
+	metered      storage.Metered // wraps the Reader of visibleState
 	overlay      overlay
 	revisions    []object.Revision
-	used         []command.Used // of the same objects
-	upto         object.ID      // of the chunk
+	used         []command.Used // column checksums, parallel to revisions
+	upto         object.ID      // the key up to which the current chunk has scanned
 	print        conflicts.Fingerprint
 }
 
-// target is an object that the read names and the partition holds.
+// resolvedTarget is an object that the read lists by id and that exists in this partition.
 type target struct {
 	id     object.ID
 	record objects.Record
 	loaded bool
 }
 
-// maxChunkBytes bounds what a read may ask for one chunk.
+// maxChunkBytes limits the chunk size that a read may request.
 const maxChunkBytes = 16 << 20
 
-// keptBytes bounds the rows of named objects that are kept between finding and
+// maxResolvedRowBytes limits the rows of listed objects that are held in memory between looking them up and
 // visiting them.
 const keptBytes = 1 << 20
 
 var desks = sync.Pool{New: func() any { return new(desk) }}
 
-// desk returns one that takes from the machine's memory, until put.
+// getWorkspace returns a pooled workspace that charges the partition's memory budget. Return it with put.
 func (m *Partition) desk() *desk {
 	d := desks.Get().(*desk)
 	d.worker.Open(m.Config.Memory, m.Config.Turns)
@@ -92,7 +91,7 @@ func (d *desk) put() {
 	desks.Put(d)
 }
 
-// Begin makes a read of the newest state ready for Pin.
+// Begin creates a query on the latest state; call Pin next.
 func (m *Partition) Begin(r *command.Read) *Query {
 	q := spareQueries.Get().(*Query)
 	q.m, q.read = m, r
@@ -101,15 +100,15 @@ func (m *Partition) Begin(r *command.Read) *Query {
 
 var spareQueries = sync.Pool{New: func() any { return new(Query) }}
 
-// Free is Close for who does not use the query any more. Its chunks stay as they are.
+// Free closes q and recycles it. Do not use q afterwards. Chunks that it has returned remain valid.
 func (q *Query) Free() {
 	q.Close()
 	*q = Query{}
 	spareQueries.Put(q)
 }
 
-// Pin fixes the state as it is now. It may be called again, before the first Next.
-// For a read of a Pinned it does nothing.
+// Pin fixes the current state for the query. It may be called again before the first Next. It does nothing for a
+// query on a PinnedState.
 func (q *Query) Pin() error {
 	if q.pinned != nil {
 		return nil
@@ -152,19 +151,20 @@ func (q *Query) pinNewest(points int) error {
 	if err := q.fix(space, points); err != nil {
 		return err
 	}
-	q.home = before != 0 && before == q.groupVersion(space) // one that had left would have come back with another
+	q.home = before != 0 && before == q.groupVersion(space) // a placement group that left and returned would have a new version
 	q.t, q.refusal = q.schema.Planned(q.read.Table, q.read.Schema)
 	return nil
 }
 
-// groupVersion is the location version with which the one group that is read lives here now; 0 where it does not, or that is not
-// known. The cache tells it in a fraction of the time that a snapshot takes to find the group's marker.
+// placementGroupVersion returns the current location version of the single placement group that the query reads. It
+// returns 0 if the placement group is not here or that is unknown. It uses the cache, which is much faster than
+// finding the marker in a snapshot.
 func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
 	if d := q.t.Desc; !q.read.Home || len(q.read.Spans) != 1 || !d.Grouped() || d.Placement.Static || q.read.Spans[0].Start.Table() != d.ID {
 		return 0
 	}
 	group := q.t.Desc.DirectoryID(q.read.Spans[0].Start)
-	if group.Table() != q.t.Desc.Placement.Group.ID { // the span names no group
+	if group.Table() != q.t.Desc.Placement.Group.ID { // the span is not within one placement group
 		return 0
 	}
 	state := stored.State{Store: objects.Store{Reader: space, Cache: &q.m.Cache}}
@@ -174,7 +174,7 @@ func (q *Query) groupVersion(space *storage.Space) object.LocationVersion {
 	return 0
 }
 
-// Close lets the pinned state go. Calling it again is harmless.
+// Close releases the pinned state. It may be called more than once.
 func (q *Query) Close() {
 	q.unpin()
 	q.done = true
@@ -191,18 +191,17 @@ func (q *Query) Close() {
 	q.gather, q.joins, q.targets, q.columnar, q.loan = compute.Gatherer{}, nil, nil, nil, nil
 }
 
-// Held is about what the read keeps in memory until its next chunk: rows that had no room,
-// what it has gathered, and the request of another node. Its place in the state costs next to nothing.
+// MemoryBytes estimates the memory that the query retains until its next chunk: unsent rows, aggregation and sort
+// state, and the request if it came from another node. The scan position takes almost no memory.
 func (q *Query) Held() int64 { return q.gather.Held() + int64(len(q.tail.left)) + q.read.Received }
 
-// Done reports whether the last chunk was given.
+// Done reports whether the last chunk has been returned.
 func (q *Query) Done() bool { return q.done }
 
-// Next computes the next chunk. A refusal and an error of the statement are in the
-// chunk, which is the last one then. A refusal as Awaited, in the newest state, says
-// that an object is on its way, or that a transaction has staged a change of what is
-// read: the read is to be begun again after Events.Arrived. The returned error is
-// that of ctx or of storage.
+// Next computes the next chunk. A rejection or a statement error is reported in the chunk, which is then the last
+// one. On the latest state, a rejection with command.Awaited means that an object is still moving here or has a
+// staged change. The caller should then retry the read after Events.Arrived. The returned error is ctx's error or a
+// storage error.
 func (q *Query) Next(ctx context.Context) (*command.Chunk, error) {
 	if q.done {
 		return &command.Chunk{}, nil
@@ -248,7 +247,7 @@ func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
 	q.scanned = 0
 	q.worker.Env.Interrupt = ctx
 	if q.gather.Wants() {
-		if err := cmp.Or(q.visit(), ctx.Err(), q.worker.Env.Spend(1)); err != nil { // a comparison that was ended has no error of its own
+		if err := cmp.Or(q.visit(), ctx.Err(), q.worker.Env.Spend(1)); err != nil { // an interrupted comparison does not return an error itself
 			return err
 		}
 	}
@@ -261,12 +260,12 @@ func (q *Query) next(ctx context.Context, chunk *command.Chunk) (err error) {
 	return nil
 }
 
-// tell says what of the key ranges was read.
+// reportReadSet records in chunk the fingerprint and the extent of the key ranges read so far.
 func (q *Query) tell(chunk *command.Chunk) {
 	chunk.Print, chunk.Upto, chunk.Looked = q.print.Print(q.index()), q.upto, q.looked
 }
 
-// startSteady starts, and sees to it that what is seen is of one moment.
+// startConsistent calls start, and retries it if an optimistic read was torn.
 func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
 	err := q.start(ctx, chunk)
 	for points := q.points; q.torn(); points = 0 {
@@ -279,8 +278,8 @@ func (q *Query) startSteady(ctx context.Context, chunk *command.Chunk) error {
 	return err
 }
 
-// start decodes the program, compares what is to be checked, and finds the objects
-// that the read names.
+// start decodes the pushed-down expressions, validates the transaction's earlier reads, and looks up the objects
+// that the read lists.
 func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	q.started = true
 	if q.loan == nil {
@@ -362,7 +361,7 @@ func (q *Query) start(ctx context.Context, chunk *command.Chunk) error {
 	if err := q.startColumns(presorted); err != nil {
 		return err
 	}
-	if len(q.spans) > 0 { // until something is looked at
+	if len(q.spans) > 0 { // nothing has been scanned yet
 		q.upto = q.spans[0].Start
 		if q.read.Reverse {
 			q.upto = q.spans[len(q.spans)-1].End

@@ -14,41 +14,41 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// sketch is a writes.Store that is thrown away: it collects what a Write would do to the
-// state that a reader sees.
+// scratchBuffer is a throwaway writes.Store. It collects the changes that a Write would make to the state that a
+// reader sees.
 type sketch struct {
 	ctx          context.Context
 	visibleState stored.Visible
 	overlay      overlay
 	o            *writes.Writing
 	cells        map[object.ID]*sketchCell
-	changed      []*sketchCell         // of spans, ascending
-	bytes        int                   // of the rows that are kept
-	print        conflicts.Fingerprint // of the objects in the spans
-	kept         int                   // bytes of rows and changes
-	held         *memory.Hold          // what is beyond freeSketchBytes is taken from it
+	changed      []*sketchCell         // objects changed by a scan of spans, sorted by id
+	bytes        int                   // total size of the written rows
+	print        conflicts.Fingerprint // covers the objects read from the spans
+	kept         int                   // memory reserved for rows and changes
+	held         *memory.Hold          // charged for memory beyond unchargedScratchBytes
 }
 
 type sketchCell struct {
 	writes.Cell
-	version object.LocationVersion // before the Write
-	// base is the revision of the object without the overlay; 0 where there is none.
+	version object.LocationVersion // location version before the Write
+	// base is the object's revision ignoring the overlay, or 0 if the object does not exist.
 	base object.Revision
 	told bool
 }
 
-// sketched is the command of the cells that the Write has changed.
+// scratchCommand is the command number that marks objects changed by the Write.
 const sketched = 1
 
-// maxSketchBytes bounds the rows of an Evaluation. A Write over spans ends before,
-// with Rest.
+// maxScratchBytes limits the rows of one evaluation. A Write over spans stops earlier and sets Result.Rest.
 const maxSketchBytes = 24 << 20
 
 const (
-	// ChangeBytes is about what an object takes that an evaluation changes, beside its id and its row, while that is computed and
-	// until it is proposed.
+	// ChangeBytes is the approximate memory that one changed object uses, in addition to its id and row, from
+	// evaluation until the command is proposed.
 	ChangeBytes = 384
-	// freeSketchBytes is what a sketch may keep without being counted: as much as most do.
+	// unchargedScratchBytes is the memory that a scratch write buffer may use without charging the budget. Most
+	// evaluations stay below it.
 	freeSketchBytes = 16 << 10
 )
 
@@ -56,7 +56,7 @@ func newSketch(ctx context.Context, s stored.Visible, o overlay, held *memory.Ho
 	return &sketch{ctx: ctx, visibleState: s, overlay: o, cells: make(map[object.ID]*sketchCell), held: held}
 }
 
-// Object is of writes.Store.
+// Object implements writes.Store.
 func (s *sketch) Object(id object.ID) (*writes.Cell, error) {
 	if c := s.cells[id]; c != nil {
 		return &c.Cell, nil
@@ -73,11 +73,10 @@ func (s *sketch) Object(id object.ID) (*writes.Cell, error) {
 	return &c.Cell, nil
 }
 
-// Load is of writes.Store. Cells have whole rows.
+// Load implements writes.Store. It does nothing, because rows in this buffer are always complete.
 func (s *sketch) Load(*writes.Cell) error { return nil }
 
-// makeSketchCell is the cell of an object of the state, with that of the overlay
-// over it; own is nil where there is none.
+// newScratchObject combines a stored object with its overlay version own, which may be nil.
 func makeSketchCell(id object.ID, found bool, r objects.Record, own *command.Overlaid) *sketchCell {
 	c := &sketchCell{base: r.Revision}
 	if own != nil {
@@ -87,10 +86,11 @@ func makeSketchCell(id object.ID, found bool, r objects.Record, own *command.Ove
 	return c
 }
 
-// spend ends the call with its context, at the first object already: a statement may ask many partitions.
+// spend charges work and fails if the context is cancelled. It is called even for the first object, because a
+// statement may reach many partitions.
 func (s *sketch) spend(work int) error { return s.o.Worker.Env.Spend(int64(work)) }
 
-// Marker is of schema.Source. What the overlay has deleted is the partition's.
+// Marker implements schema.MarkerSource. An id that the overlay has deleted counts as owned by this partition.
 func (s *sketch) Marker(id object.ID) (stored.Marker, bool, error) {
 	if own := s.overlay.find(id); own != nil {
 		return stored.Marker{Kind: stored.Vacant, Version: own.Version}, own.Row == nil, nil
@@ -98,13 +98,12 @@ func (s *sketch) Marker(id object.ID) (stored.Marker, bool, error) {
 	return s.visibleState.Marker(id)
 }
 
-// Arrived is of schema.Source.
+// Arrived implements schema.MarkerSource.
 func (s *sketch) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	return s.visibleState.Arrived(move, id)
 }
 
-// Scan is of writes.Store. It visits what the state and the overlay have in
-// the span together.
+// Scan implements writes.Store. It merges the visible state and the overlay.
 func (s *sketch) Scan(span command.Span, each func(*writes.Cell, int) (bool, error)) (err error) {
 	if err := s.spend(command.SeekWork); err != nil {
 		return writes.StorageError(err)
@@ -142,8 +141,8 @@ func (s *sketch) Scan(span command.Span, each func(*writes.Cell, int) (bool, err
 	return writes.StorageError(err)
 }
 
-// visit visits what comes first: the state's object, the overlay's, or where the order
-// is 0 that of both.
+// visit processes the next object: the stored one if order is negative, the overlay's if it is positive, and their
+// combination if it is 0.
 func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each func(*writes.Cell, int) (bool, error)) (more bool, err error) {
 	if err := s.spend(compute.RowWork + len(w.Record.Row)); err != nil {
 		return false, writes.StorageError(err)
@@ -168,7 +167,7 @@ func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each
 			s.changed = append(s.changed, c)
 		}
 	}
-	found := conflicts.Counts(c.Dirty, err) // what the filter accepts is changed
+	found := conflicts.Counts(c.Dirty, err) // the Write changes exactly the objects that its filter accepts
 	if order == 0 && !s.o.Prog.Unsteady {
 		accepted, hidden := s.accepts(w.Record)
 		if found = conflicts.Counts(accepted, hidden); hidden != nil && !found {
@@ -181,7 +180,7 @@ func (s *sketch) visit(w *objects.Walker, own *command.Overlaid, order int, each
 	return err == nil, err
 }
 
-// accepts filters an object that the overlay hides.
+// accepts evaluates the filter on a stored object that the overlay replaces.
 func (s *sketch) accepts(r objects.Record) (bool, error) {
 	w := s.o.Worker
 	w.Env.Row = w.Row
@@ -191,10 +190,10 @@ func (s *sketch) accepts(r objects.Record) (bool, error) {
 	return w.Holds(s.o.Prog.Filter)
 }
 
-// Clone is of writes.Store. Rows go into the answer.
+// Clone implements writes.Store. Each row gets its own allocation, because it becomes part of the result.
 func (s *sketch) Clone(row []byte) []byte { return slices.Clone(row) }
 
-// Reserve is of writes.Store.
+// Reserve implements writes.Store.
 func (s *sketch) Reserve(bytes int) error {
 	before := s.counted()
 	s.kept += bytes
@@ -205,11 +204,10 @@ func (s *sketch) Reserve(bytes int) error {
 	return err
 }
 
-// counted is what the sketch has of held.
+// chargedBytes returns the memory that the buffer has charged to held.
 func (s *sketch) counted() int64 { return int64(max(0, s.kept-freeSketchBytes)) }
 
-// Put is of writes.Store. Beyond the bound rows are not kept, and the
-// evaluation fails in the end.
+// Put implements writes.Store. Beyond maxScratchBytes it stops retaining rows, and the evaluation fails at the end.
 func (s *sketch) Put(c *writes.Cell, r objects.Record) {
 	if s.bytes += len(c.ID) + len(r.Row); s.bytes > maxSketchBytes {
 		r.Row = nil
@@ -217,19 +215,19 @@ func (s *sketch) Put(c *writes.Cell, r objects.Record) {
 	c.Present, c.Dirty, c.Record, c.Command = true, true, r, sketched
 }
 
-// Remove is of writes.Store.
+// Remove implements writes.Store.
 func (s *sketch) Remove(c *writes.Cell) {
 	c.Present, c.Dirty, c.Record, c.Command = false, true, objects.Record{}, sketched
 }
 
-// Mark is of writes.Store. What is remembered of an id follows from what
-// is done to its object.
+// Mark implements writes.Store. It does nothing, because marker changes are derived from the effects when they are
+// applied.
 func (s *sketch) Mark(object.ID, stored.Marker) error { return nil }
 
-// Unmark is of writes.Store.
+// Unmark implements writes.Store.
 func (s *sketch) Unmark(object.ID) error { return nil }
 
-// reads are the effects of a Write that has failed: what it has read of its targets.
+// readOnlyEffects returns the effects of a failed Write, which record only the targets that it read.
 func (s *sketch) reads() []command.Effect {
 	s.changed = nil
 	effects := s.effects()
@@ -239,8 +237,7 @@ func (s *sketch) reads() []command.Effect {
 	return effects
 }
 
-// effects returns what the Write has done to objects, and which it has read and left
-// alone.
+// effects returns an effect for each object that the Write changed, and for each target that it only read.
 func (s *sketch) effects() []command.Effect {
 	var effects []command.Effect
 	for i := range s.o.Write.Targets {

@@ -5,19 +5,19 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// The last rows of a group are what a chat, a feed or a history reads again and again. The cache keeps them
-// (objects.Tail), and a read that finds them there needs no snapshot.
+// Chats, feeds and histories read the last rows of a placement group over and over. The cache holds these rows
+// (objects.SpanTail), and a read that finds them there needs no snapshot.
 
-// tailing is what a read of the last rows of a group has.
+// tailRead is the state of a query that reads the last rows of a placement group.
 type tailing struct {
 	wanted bool
 	found  bool
-	ticket uint64              // where it was not found in the cache
-	left   objects.TailObjects // to be visited
+	ticket uint64              // cache ticket, if the tail was not cached
+	left   objects.TailObjects // objects not visited yet
 }
 
-// wantsTail reports whether the read means the last objects of the one group that it reads, whatever they are, and tells nothing of
-// them beside its answer.
+// wantsTail reports whether the read asks for the last rows of a single placement group, with no filter and no read
+// set tracking.
 func (q *Query) wantsTail() bool {
 	r, v := q.read, &q.read.View
 	if !r.Reverse || r.Limit <= 0 || r.Limit > objects.MaxTailObjects || r.Lookup != nil || r.CheckIndexes || len(r.Targets) > 0 ||
@@ -31,19 +31,19 @@ func (q *Query) wantsTail() bool {
 	return p != nil && p.KeyOrder && p.Filter == nil && !p.Distinct && len(p.Joins)+len(p.Aggregates)+len(p.GroupBy) == 0
 }
 
-// findTail looks for the tail in the cache, before a snapshot is taken.
+// findTail looks for the tail in the cache. It is called before a snapshot is taken.
 func (q *Query) findTail() {
 	if q.tail.wanted = q.wantsTail(); !q.tail.wanted {
 		return
 	}
-	partial := q.newest.partial() // also before the look: a transaction that it sees in part may end right after it
+	partial := q.newest.partial() // check before the lookup as well: a partly applied transaction may finish right after it
 	tail, ticket := q.m.Cache.Tail(q.read.Spans[0].Start, int(q.read.Limit))
 	if q.tail.ticket = ticket; tail != nil && !partial && !q.newest.partial() {
 		q.tail.found, q.tail.left = true, tail.Objects()
 	}
 }
 
-// readTail reads a tail that was not found from the snapshot, if it is likely to be small enough.
+// readTail reads an uncached tail from the snapshot and caches it, if it is likely to be small enough.
 func (q *Query) readTail() error {
 	if !q.tail.wanted || q.tail.found || !q.home || !q.visibleState.Plain() ||
 		q.m.Average(q.read.Table)*int(q.read.Limit) > objects.MaxTailBytes/2 {

@@ -7,23 +7,24 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Underway is what a state has of transactions and moves. It is never changed. In the store they lie among the deleted keys of
-// all earlier ones, and to pass these takes milliseconds.
+// InFlightSet is an immutable summary of the open transactions and moves in a state. It avoids reading them from
+// the store, where skipping the tombstones of earlier ones takes milliseconds.
 type Underway struct {
-	Transactions []Transaction // in no order
-	Unlisted     bool          // there are too many of them: the store has them
-	Moves        bool          // some have departed, and are not settled
+	Transactions []Transaction // unordered
+	Unlisted     bool          // there are too many transactions to list, so read them from the store
+	Moves        bool          // some moves have departed and are not cleaned up yet
 }
 
 func (u *Underway) idle() bool { return len(u.Transactions) == 0 && !u.Unlisted && !u.Moves }
 
-// Transaction is what readers of a pinned state need to know of one.
+// InFlightTransaction holds the facts about a transaction that readers of a pinned state need.
 type Transaction struct {
 	command.PinnedTransaction
 	staged, partial bool
 }
 
-// NewTransaction takes that from its record. The participants must not change any more.
+// NewInFlightTransaction builds an InFlightTransaction from a transaction record. t.Participants must not be
+// modified afterwards.
 func NewTransaction(t *stored.Transaction) Transaction {
 	return Transaction{
 		PinnedTransaction: command.PinnedTransaction{ID: t.ID, State: t.State, Participants: t.Participants},
@@ -31,21 +32,21 @@ func NewTransaction(t *stored.Transaction) Transaction {
 	}
 }
 
-// underway tells who pins the state what is under way. While an entry is being shown it only knows whether there is nothing, as
-// most often.
+// inFlightTracker provides Pin with the open transactions and moves. While a log entry is being published, it can
+// only report whether there are none, which is the common case.
 type underway struct {
 	shown atomic.Pointer[Underway]
-	none  atomic.Bool   // the last commit left nothing, and nothing was added since
-	added atomic.Uint64 // counts them up
+	none  atomic.Bool   // nothing was in flight at the last commit, and nothing was added since
+	added atomic.Uint64 // number of calls of add
 }
 
-// add is called before the batch that has a new one is committed.
+// add must be called before committing a batch that contains a new transaction or move.
 func (u *underway) add() {
 	u.added.Add(1)
 	u.none.Store(false)
 }
 
-// committed is called behind each commit; with nil where all is as it was.
+// committed is called after each commit. now is nil if nothing has changed.
 func (u *underway) committed(now *Underway) {
 	if now != nil {
 		u.shown.Store(now)

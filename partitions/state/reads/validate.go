@@ -8,20 +8,19 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 )
 
-// Validating compares what a transaction has read with the newest state: Pin, which
-// runs under the leader's lease, fixes the state, Run computes the answer, Close
-// lets the state go. It belongs to one goroutine at a time.
+// ReadSetValidation checks a transaction's read set against the latest state. Pin fixes the state under the
+// leader's lease, Run computes the result, and Close releases the state. It is not safe for concurrent use.
 type Validating struct {
 	moment
 	v *command.Validate
 }
 
-// Validate makes a Validate ready for Pin.
+// Validate creates a read set validation; call Pin next.
 func (m *Partition) Validate(v *command.Validate) *Validating { return &Validating{moment{m: m}, v} }
 
-// Pin fixes the state as it is now. It may be called again, before Run.
+// Pin fixes the current state for the validation. It may be called again before Run.
 func (q *Validating) Pin() error {
-	n := 1 // for who asks only what has changed
+	n := 1 // a request for recent changes alone needs no snapshot
 	if len(q.v.Part.Effects)+len(q.v.Part.Ranges) > 0 {
 		n = points(nil, nil, &q.v.Part)
 	}
@@ -30,9 +29,9 @@ func (q *Validating) Pin() error {
 
 func (q *Validating) hasIntents(n *newest) bool { return n.partHasIntents(&q.v.Part) }
 
-// Run computes the answer. A refusal as Awaited says that an object is on its way or
-// a transaction has staged a change of one: it is to be begun again after
-// Events.Arrived. The returned error is that of ctx or of storage.
+// Run computes the result. A rejection with command.Awaited means that an object is still moving here or has a
+// staged change. The caller should then retry after Events.Arrived. The returned error is ctx's error or a storage
+// error.
 func (q *Validating) Run(ctx context.Context) (*command.Validation, error) {
 	return steady(&q.moment, q.hasIntents, func() (*command.Validation, error) { return q.look(ctx) })
 }
@@ -41,7 +40,7 @@ func (q *Validating) look(ctx context.Context) (*command.Validation, error) {
 	if q.refusal != nil {
 		return &command.Validation{Vote: command.Vote{Refusal: q.refusal}}, nil
 	}
-	if p := &q.v.Part; len(p.Tables)+len(p.Effects)+len(p.Ranges) == 0 { // it asks only what has changed
+	if p := &q.v.Part; len(p.Tables)+len(p.Effects)+len(p.Ranges) == 0 { // the request asks only for recent changes
 		return &command.Validation{Changes: q.changes(&command.View{Since: q.v.Since})}, nil
 	}
 	s, err := q.visibleStateOf(&command.View{})
@@ -71,5 +70,5 @@ func (q *Validating) compare(c *conflicts.Comparison) (vote *command.Vote, err e
 	return vote, err
 }
 
-// Close lets the state go. Calling it again is harmless.
+// Close releases the state. It may be called more than once.
 func (q *Validating) Close() { q.unpin() }

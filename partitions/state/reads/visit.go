@@ -15,8 +15,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/schema"
 )
 
-// applyView takes the overlay, and compares what is to be checked. Where that does not
-// hold, the chunk or q.refusal says so.
+// applyView installs the overlay and validates the transaction's earlier reads. A failed validation is reported in
+// chunk.Conflict or q.refusal.
 func (q *Query) applyView(ctx context.Context, chunk *command.Chunk) error {
 	v := &q.read.View
 	q.overlay = v.Overlay
@@ -38,7 +38,8 @@ func (q *Query) applyView(ctx context.Context, chunk *command.Chunk) error {
 	return nil
 }
 
-// resolve finds the named objects, or refuses the read.
+// resolveTargets looks up the objects that the read lists, and rejects the read if the partition does not own one
+// of them.
 func (q *Query) resolve() error {
 	if q.read.View.Track {
 		q.revisions, q.used = make([]object.Revision, len(q.read.Targets)), make([]command.Used, len(q.read.Targets))
@@ -86,7 +87,7 @@ func (q *Query) resolveOne(i int, kept *int) error {
 			}
 		}
 		if *kept += len(r.Row); *kept > keptBytes && i > 0 {
-			r, q.turn = objects.Record{}, 1 // without a snapshot it would be another one later
+			r, q.turn = objects.Record{}, 1 // force a retry on a snapshot: rereading the row could return a newer one
 		}
 		q.targets = append(q.targets, target{t.ID, r, r.Row != nil})
 		return nil
@@ -101,8 +102,8 @@ func (q *Query) resolveOne(i int, kept *int) error {
 	return nil
 }
 
-// overlaid notes the revision of a named object, and takes the object of the overlay in
-// its place, if there is one.
+// resolveFromOverlay records the revision of target i. If the overlay has a version of the object, it uses that
+// version and returns true.
 func (q *Query) overlaid(i int, r objects.Record) bool {
 	if q.revisions != nil {
 		q.revisions[i] = r.Revision
@@ -120,7 +121,7 @@ func (q *Query) overlaid(i int, r objects.Record) bool {
 	return true
 }
 
-// visit looks at objects until a chunk is full or there are no more.
+// visit processes objects until a chunk is full or none are left.
 func (q *Query) visit() error {
 	err := q.visitTargets()
 	if err == nil {
@@ -173,8 +174,7 @@ func (q *Query) visitSpans() error {
 	return nil
 }
 
-// visitSpan goes through the next span; what is left of it when a chunk is full
-// stays in q.spans.
+// visitSpan scans the next span. If a chunk fills up, the rest of the span stays in q.spans.
 func (q *Query) visitSpan() (err error) {
 	s := &q.spans[0]
 	if q.read.Reverse {
@@ -218,12 +218,12 @@ func (q *Query) visitSpan() (err error) {
 	}
 }
 
-// stopsAt reports whether an error ends a visit behind the object that it is at: the chunk
-// is full, or the statement fails there.
+// stopsScan reports whether err stops the scan just after the current object, because the chunk is full or the
+// statement failed on that object.
 func stopsAt(err error) bool { return err == compute.ErrEnough || pgerror.As(err) != nil }
 
-// stop notes where a visit ends, after the object id. The walk is at the next object
-// of the state, if ok.
+// saveScanPosition records that the scan stopped after the object id. If ok is true, w is at the next stored
+// object.
 func (q *Query) stop(s *command.Span, id object.ID, w *objects.Walker, ok bool) {
 	if !q.read.Reverse {
 		s.Start = id + "\x00"
@@ -241,9 +241,8 @@ func (q *Query) stop(s *command.Span, id object.ID, w *objects.Walker, ok bool) 
 	}
 }
 
-// look takes an object to be shown: decodes what is needed, filters, gathers.
-// errEnough says that the chunk is full, or that nothing more is wanted; the object
-// was taken.
+// processRecord decodes and filters an object, and adds it to the result. compute.ErrStopScan means that the object
+// was consumed and that the chunk is full or the result is complete.
 func (q *Query) look(r objects.Record) error {
 	ok, err := q.accepts(r)
 	if err != nil || !ok {
@@ -252,7 +251,8 @@ func (q *Query) look(r objects.Record) error {
 	return q.gather.Add()
 }
 
-// lookAt is look for the object that the walk is at. It is also counted as read.
+// processCurrent is like processRecord for the iterator's current object. It also updates the read set and runs the
+// joins.
 func (q *Query) lookAt(w *objects.Walker) error {
 	ok, err := q.accepts(w.Record)
 	q.count(w, conflicts.Counts(ok, err))
@@ -265,14 +265,16 @@ func (q *Query) lookAt(w *objects.Walker) error {
 	return q.gather.Add()
 }
 
-// count counts the object that the walk is at as read, if it belongs to what was found.
+// addToReadSet adds the iterator's current object to the read set's fingerprint, if the object matched or the
+// filter is volatile.
 func (q *Query) count(w *objects.Walker, found bool) {
 	if q.read.View.Track && (found || q.prog.Unsteady) {
 		q.print.Add(w.ID, w.Record.Revision)
 	}
 }
 
-// accepts makes an object Env.Row, whose values are valid as long as the record is, and filters it.
+// accepts decodes an object into Env.Row and evaluates the filter. The values in Env.Row are valid as long as the
+// record is.
 func (q *Query) accepts(r objects.Record) (bool, error) {
 	q.scanned++
 	w := q.worker
@@ -302,7 +304,7 @@ func (q *Query) accepts(r objects.Record) (bool, error) {
 	return true, q.decodeTo(q.prog.Last)
 }
 
-// decodeTo goes on to decode what is needed of the object at hand, up to a column.
+// decodeTo continues decoding the needed columns of the current object, up to but excluding column end.
 func (q *Query) decodeTo(end int) error {
 	return q.reader.Read(q.worker.Row, min(end, q.t.Columns), q.prog.Decoded, q.t.Missing)
 }

@@ -1,9 +1,9 @@
-// Package schema is what a partition knows beside its objects: tables with their groups and local indexes, the slots that
-// it owns, and the floor of location versions. By these, and by what is remembered of ids, it decides whether an object is the
-// partition's, or where else to ask.
+// Package schema holds a partition's metadata: its tables with their placement groups and local indexes, the hash
+// slots that it owns, and the floor of location versions. From this metadata and the id markers, it decides whether
+// the partition owns an object, or to which partition a request should be redirected.
 //
-// The goroutine that applies changes a copy, and publishes it. What is published does not change.
+// The apply goroutine modifies a copy of the Schema and then publishes it. A published Schema is immutable.
 //
-//	t, refusal := s.Planned(table, version) // the table that a command was planned against
-//	standing, where, version, err := s.Stand(t, stored.In(reader), &target, creating)
+//	t, rejection := s.TableAtVersion(table, version) // the descriptor that a command was planned against
+//	ownership, location, version, err := s.ResolveOwnership(t, stored.NewLookup(reader), &target, creating)
 package schema

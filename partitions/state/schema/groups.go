@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// joinGroup notes a table among those of its groups, if it has any. The maps are the caller's.
+// addPlacementGroupMember adds a table to Members if it uses placement groups. The caller must own the schema's
+// maps.
 func (v *Schema) joinGroup(d *catalog.Table) {
 	if !d.Grouped() {
 		return
@@ -23,7 +24,7 @@ func (v *Schema) joinGroup(d *catalog.Table) {
 	v.Members[group] = slices.Insert(slices.Clone(v.Members[group]), at, d.ID)
 }
 
-// leaveGroup is the opposite.
+// removePlacementGroupMember removes a table from Members.
 func (v *Schema) leaveGroup(id object.TableID) {
 	t := v.Tables[id]
 	if t == nil || !t.Desc.Grouped() {
@@ -38,12 +39,13 @@ func (v *Schema) leaveGroup(id object.TableID) {
 	}
 }
 
-// Knows reports whether the partition has had a table, or one with the groups of this number.
+// Knows reports whether id is a current or dropped table, or a set of placement groups that a current table uses.
 func (v *Schema) Knows(id object.TableID) bool {
 	return v.Tables[id] != nil || v.Dropped.Has(id) || v.Members[id] != nil
 }
 
-// Placing returns the descriptor that says how an id is placed, which may be that of a group.
+// PlacementTable returns a table whose descriptor defines the placement of id, which may be an object id or a
+// placement group id. It returns nil if there is none.
 func (v *Schema) Placing(id object.ID) *Table {
 	if t := v.Tables[id.Table()]; t != nil {
 		return t
@@ -54,7 +56,8 @@ func (v *Schema) Placing(id object.ID) *Table {
 	return nil
 }
 
-// hasGroup reports whether the group that an id belongs to, or is, lives here.
+// ownsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or
+// of one of its rows.
 func (v *Schema) hasGroup(src Source, t *Table, id object.ID) (bool, error) {
 	group := id
 	if id.Table() == t.Desc.ID {
@@ -67,7 +70,7 @@ func (v *Schema) hasGroup(src Source, t *Table, id object.ID) (bool, error) {
 	return v.Home(t, id), nil
 }
 
-// GroupSpans are where the rows of a group are.
+// PlacementGroupSpans returns the key spans of a placement group's rows, one per member table.
 func (v *Schema) GroupSpans(group object.ID) []command.Span {
 	var spans []command.Span
 	for _, t := range v.Members[group.Table()] {
@@ -76,8 +79,8 @@ func (v *Schema) GroupSpans(group object.ID) []command.Span {
 	return spans
 }
 
-// KnowsSpans reports whether a Depart of groups names all spans where their rows may be: a table
-// may have got the groups since it was sent.
+// DepartCoversAllTables reports whether a Depart of placement groups lists every span that may contain their rows.
+// A table may have joined the placement groups since the command was sent.
 func (v *Schema) KnowsSpans(b *command.Depart) bool {
 	named := make(map[command.Span]bool, len(b.Spans))
 	for _, s := range b.Spans {
@@ -93,8 +96,8 @@ func (v *Schema) KnowsSpans(b *command.Depart) bool {
 	return true
 }
 
-// GroupRange is where another table, or the directory, has the groups of which a table may have objects in a
-// span: whole ones.
+// PlacementGroupRange maps span s of table t to the span of another table (or of the directory) that covers the
+// same placement groups in full.
 func GroupRange(t *catalog.Table, s command.Span, other object.TableID) command.Span {
 	edge := func(id object.ID) (key []byte, whole bool) {
 		if group := t.DirectoryID(id); group.Table() == t.Placement.Group.ID {

@@ -8,20 +8,18 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// HasAll reports whether everything in spans that exists is here: the static rule gives
-// their objects to this partition, and none of them lives elsewhere. The sender says
-// that the objects of each span have one slot.
+// HoldsAllObjects reports whether every existing object in spans is in this partition: static placement assigns the
+// objects here, and none has moved away. The sender guarantees that all objects of a span hash to the same slot.
 //
-// The home's markers tell. The one of an object that leaves is written in the entry that
-// takes it out, it stays through all moves between others, and the entry that brings the
-// object back, or ends its exception, removes it. So rows and markers of one state together
-// are all that there is at that moment. The first such marker is enough to know, and those of
-// other kinds are not left at an object's home.
+// The markers at the home partition decide this. An object's marker is written by the log entry that moves it away,
+// and stays through all moves between other partitions. It is removed by the entry that brings the object back or
+// ends its placement exception. The rows and markers of one state therefore account for all objects. One such
+// marker is enough to return false, and a home partition keeps no markers of other kinds.
 //
 // env is as for command.AllSpans.
 func (v *Schema) HasAll(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
 	if t.Desc.Grouped() {
-		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each is of one group
+		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each span lies within one placement group
 			return v.hasGroup(stored.In(r), t, s.Start)
 		})
 	}
@@ -37,7 +35,7 @@ func (v *Schema) HasAll(env *expr.Env, r storage.Reader, t *Table, spans []comma
 	})
 }
 
-// hasLeft reports whether a marker in a span says that an object is elsewhere.
+// hasLeft reports whether a marker in s points to another partition.
 func hasLeft(r storage.Reader, s command.Span) (left bool, err error) {
 	it, err := r.NewIterator(stored.AppendObjectKey(nil, stored.PrefixMarkers, s.Start), stored.AppendObjectKey(nil, stored.PrefixMarkers, s.End))
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Maintain has the table maintain an index of its descriptor; false where there is no such index.
+// MaintainIndex adds an index of the descriptor to the table's maintained local indexes. It returns false if there
+// is no such local index.
 func (t *Table) Maintain(id object.OID) bool {
 	i := slices.IndexFunc(t.Desc.Indexes, func(d catalog.Index) bool { return d.OID == id })
 	if i < 0 {
@@ -33,7 +34,7 @@ func (t *Table) Maintain(id object.OID) bool {
 	return true
 }
 
-// indexesOf counts the indexes that have a column.
+// indexesOf returns the number of maintained indexes that use a column.
 func (t *Table) indexesOf(column int) (n int) {
 	for _, x := range t.Indexes {
 		if x.Columns.Has(column) {
@@ -43,7 +44,7 @@ func (t *Table) indexesOf(column int) (n int) {
 	return n
 }
 
-// Built notes that an index is built.
+// MarkIndexBuilt records that an index is fully built.
 func (t *Table) Built(id object.OID) {
 	t.Unbuilt = slices.DeleteFunc(slices.Clone(t.Unbuilt), func(o object.OID) bool { return o == id })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Load reads what is stored of a partition's schema.
+// Load reads a partition's schema from the store.
 func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 	v := &Schema{Partition: partition, Slots: &Slots{}, Tables: make(map[object.TableID]*Table), Dropped: TableSet{}}
 	b, found, err := r.Get(nil, []byte{stored.PrefixSlots})
@@ -58,10 +58,10 @@ func (v *Schema) loadDropped(key, _ []byte) error {
 	return err
 }
 
-// loadIndex has a table that was loaded maintain an index.
+// loadIndex restores the state of one local index. Its table must already be loaded.
 func (v *Schema) loadIndex(key, value []byte) error {
 	if len(key) != 8 {
-		return stored.Corrupt("key of an index")
+		return stored.Corrupt("index key")
 	}
 	t, id := v.Tables[object.TableID(binary.BigEndian.Uint32(key))], object.OID(binary.BigEndian.Uint32(key[4:]))
 	if t == nil || len(value) == 0 || !t.Maintain(id) {

@@ -7,25 +7,25 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// Schema is what a partition knows beside its objects. Immutable once published;
-// the maps are copied before they change.
+// Schema holds a partition's metadata: tables, hash slots and the version floor. It is immutable once published, so
+// the maps must be copied before they are changed.
 type Schema struct {
 	Partition object.PartitionID
 	Tables    map[object.TableID]*Table
-	Members   map[object.TableID][]object.TableID // the tables of each group, ascending; the lists are not changed
+	Members   map[object.TableID][]object.TableID // sorted member tables of each placement group set; the slices are immutable
 	Dropped   TableSet
 	Slots     *Slots
 	Floor     object.LocationVersion
-	Indexed   int // tables that maintain local indexes
-	Unbuilt   int // tables with some that are not built
+	Indexed   int // number of tables that maintain local indexes
+	Unbuilt   int // number of tables with local indexes that are not fully built
 }
 
-// OwnMaps gives a copy of a published schema maps of its own, which may be changed.
+// CloneMaps gives a shallow copy of a published schema its own maps, which may then be modified.
 func (v *Schema) OwnMaps() {
 	v.Tables, v.Dropped, v.Members = maps.Clone(v.Tables), maps.Clone(v.Dropped), maps.Clone(v.Members)
 }
 
-// SetTable puts a table in place of the one that was there; nil: it is gone. The maps are the caller's.
+// SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.
 func (v *Schema) SetTable(id object.TableID, t *Table) {
 	v.leaveGroup(id)
 	v.count(v.Tables[id], -1)
@@ -37,7 +37,7 @@ func (v *Schema) SetTable(id object.TableID, t *Table) {
 	}
 }
 
-// count counts a table among those with local indexes.
+// count adds n to the Indexed and Unbuilt counters that apply to t.
 func (v *Schema) count(t *Table, n int) {
 	if t != nil && len(t.Indexes) > 0 {
 		v.Indexed += n
@@ -47,8 +47,8 @@ func (v *Schema) count(t *Table, n int) {
 	}
 }
 
-// Planned finds the descriptor that a command was planned against, or says why the
-// command cannot be executed.
+// TableAtVersion returns the table that a command was planned against. It returns a rejection if the table is
+// unknown, dropped or at a different version.
 func (v *Schema) Planned(id object.TableID, version object.SchemaVersion) (*Table, *command.Refusal) {
 	t := v.Tables[id]
 	switch {
@@ -64,7 +64,7 @@ func (v *Schema) Planned(id object.TableID, version object.SchemaVersion) (*Tabl
 	return t, nil
 }
 
-// Home reports whether the static rule puts the object here.
+// IsHome reports whether static placement assigns the object to this partition.
 func (v *Schema) Home(t *Table, id object.ID) bool {
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
 }

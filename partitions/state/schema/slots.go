@@ -7,14 +7,13 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Slots is the set of slots that the partition owns, as of a version. Immutable
-// once published.
+// Slots is a versioned set of the hash slots that the partition owns. It is immutable once published.
 type Slots struct {
 	Version object.LocationVersion
 	bits    [object.Slots / 64]uint64
 }
 
-// NewSlots makes the set of some slots.
+// NewSlots returns the set that contains the given slots.
 func NewSlots(slots []object.Slot, version object.LocationVersion) *Slots {
 	s := &Slots{Version: version}
 	for _, slot := range slots {
@@ -29,7 +28,7 @@ func (s *Slots) owns(slot object.Slot) bool {
 	return slot < object.Slots && s.bits[slot/64]>>(slot%64)&1 == 1
 }
 
-// Encode is the set as it is stored.
+// Encode returns the stored form of the set.
 func (s *Slots) Encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 8+object.Slots/8), uint64(s.Version))
 	for _, w := range s.bits {

@@ -6,35 +6,38 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Source is where a standing is looked up.
+// MarkerSource provides the markers and arrival records that decide ownership.
 type Source interface {
-	// Marker returns what is remembered of an id.
+	// Marker returns the marker of an id, if it has one.
 	Marker(id object.ID) (stored.Marker, bool, error)
-	// Arrived reports whether an object has arrived with a move; with an empty id,
-	// whether anything has.
+	// Arrived reports whether an object has arrived with a move. With an empty id, it reports whether the move's
+	// batch has arrived.
 	Arrived(move object.LocationVersion, id object.ID) (bool, error)
 }
 
-// Standing says how the partition stands to an id that it holds no object of.
+// Ownership is the partition's relation to an id for which it stores no object.
 type Standing uint8
 
 const (
-	Owned     Standing = iota // nothing is there, and a create may put it there
-	Elsewhere                 // another partition owns it, or the oracle knows
-	Awaited                   // it is on its way
+	Owned     Standing = iota // the id belongs here, and a create may store its object
+	Elsewhere                 // another partition owns the id, or the oracle must be asked
+	Awaited                   // the object is moving here and has not arrived yet
 )
 
-// Stand says how the partition stands to an id that it holds no object of. target is what the sender believes in. For
-// Elsewhere, where is what is known; for Owned, version is the location version that a create
-// gives the object.
+// ResolveOwnership decides who owns an id for which the partition stores no object. target carries the location
+// that the sender believes in. For Elsewhere, where is the known location, if any. For Owned, version is the
+// location version that a create gives the object.
 //
-// What makes an id the partition's: the static rule, unless a marker says that it
-// left; a marker that says that it is vacant; or a location version of the sender
-// that is newer than any marker. Markers are forgotten below the floor, where no
-// version of a sender counts for a create any more. A version that was made by a
-// move counts only after the arrival.
+// The partition owns the id in three cases:
+//
+//   - static placement assigns it here, and no marker says that it has left;
+//   - it has a vacant marker;
+//   - the sender's location version is newer than any marker.
+//
+// Markers below the version floor expire, so a sender's version below the floor is not accepted for a create. A
+// version that stems from a move is accepted only after the move has arrived.
 func (v *Schema) Stand(t *Table, src Source, target *command.Target, creating bool) (st Standing, where object.Location, version object.LocationVersion, err error) {
-	id := t.Desc.DirectoryID(target.ID) // what its group stands for, it stands for
+	id := t.Desc.DirectoryID(target.ID) // a row has the ownership of its placement group
 	m, found, err := src.Marker(id)
 	if err != nil {
 		return 0, where, 0, err
@@ -64,7 +67,8 @@ func (v *Schema) Stand(t *Table, src Source, target *command.Target, creating bo
 	return st, where, target.Version, err
 }
 
-// Vacant reports whether an id is remembered as vacant. That of a group's row never is, so it is not looked for.
+// IsVacant reports whether an id has a vacant marker. Rows of placement groups never have one, so the lookup is
+// skipped for them.
 func (t *Table) Vacant(src Source, id object.ID) (bool, error) {
 	if t.Desc.Grouped() {
 		return false, nil
@@ -73,21 +77,21 @@ func (t *Table) Vacant(src Source, id object.ID) (bool, error) {
 	return found && m.Kind == stored.Vacant, err
 }
 
-// arrival decides about a version that was made by a move.
+// ownershipAfterMove decides ownership for a location version that stems from a move.
 func (v *Schema) arrival(src Source, move object.LocationVersion, id object.ID) (Standing, error) {
 	arrived, err := src.Arrived(move, id)
 	if err != nil || arrived {
 		return Owned, err
 	}
-	// The others of its batch have come: it was left out, and lives where it lived.
+	// If the rest of the move's batch has arrived, this object was left out and is still at its old location.
 	if arrived, err = src.Arrived(move, ""); err != nil || arrived {
 		return Elsewhere, err
 	}
 	return Awaited, nil
 }
 
-// StandAbsent is Stand for an object that is not here, beside the log. creating is as there. A sender need not be sure
-// where the partition is: it remembers the groups that it has.
+// ResolveOwnershipForRead is ResolveOwnership for requests outside the apply goroutine. If the sender is unsure of
+// the location, the result is Elsewhere, unless a marker proves that this partition owns the row's placement group.
 func (v *Schema) StandAbsent(t *Table, src Source, target *command.Target, creating bool) (Standing, object.Location, error) {
 	st, where, _, err := v.Stand(t, src, target, creating)
 	if st != Owned || !target.Unsure || err != nil {
@@ -101,8 +105,8 @@ func (v *Schema) StandAbsent(t *Table, src Source, target *command.Target, creat
 	return Elsewhere, object.Location{}, nil
 }
 
-// Refuse adds a target that is not the partition's to the refusal of a
-// command or read. What is elsewhere outweighs what is awaited.
+// AddToRejection adds a target that the partition does not own to the rejection r, which may be nil, and returns
+// the result. Elsewhere takes precedence over Awaited.
 func Refuse(r *command.Refusal, st Standing, id object.ID, where object.Location) *command.Refusal {
 	switch st {
 	case Elsewhere:

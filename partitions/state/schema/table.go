@@ -10,10 +10,12 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// KeyBytes is how long the entries of a row of so many bytes can be, as far as that depends on its values.
+// MaxIndexKeyBytes returns an upper bound for the variable-length part of the index entries of a row with the given
+// size.
 func (t *Table) KeyBytes(row int) int { return min(t.Keyed*row, len(t.Indexes)*index.MaxBytes) }
 
-// TailStart is where the rows of an id's group begin in the table, if these may have an objects.Tail; else empty.
+// TailStart returns the key at which the rows of id's placement group start in this table. It returns "" if the
+// table cannot have an objects.SpanTail.
 func (t *Table) TailStart(id object.ID) object.ID {
 	d := t.Desc
 	if !d.Grouped() || d.Placement.Static || d.Placement.Group.Columns == len(d.PrimaryKey) {
@@ -22,30 +24,31 @@ func (t *Table) TailStart(id object.ID) object.ID {
 	return d.GroupStart(id)
 }
 
-// Table is a descriptor made ready for execution. Immutable.
+// Table is a table descriptor prepared for execution. It is immutable.
 type Table struct {
 	Desc     *catalog.Table
-	Columns  int // of desc
-	Width    int // columns and system columns
+	Columns  int // number of columns in Desc
+	Width    int // number of columns, including system columns
 	Missing  []datum.Datum
 	Rules    command.RowConstraints
-	Nodes    int  // of the checks among them
-	Bounded  bool // their cost is; see expr.Bounded
+	Nodes    int  // expression nodes in the CHECK constraints
+	Bounded  bool // the CHECK constraints have a known cost; see expr.Bounded
 	KeyTypes []datum.Type
-	Checked  datum.Columns // that its checks and its primary key read
-	// Indexes are the local indexes that are maintained; indexed are the columns that they read. unbuilt
-	// are those of the descriptor that are not built yet, maintained or not.
+	Checked  datum.Columns // columns that the CHECK constraints and the primary key read
+	// Indexes lists the maintained local indexes, and Indexed holds the columns that they read. Unbuilt lists the
+	// descriptor's local indexes that are not fully built, whether or not they are maintained yet.
 	Indexes []*index.Index
 	Indexed datum.Columns
-	Keyed   int // the indexes that have the same column of variable length, of that which is in most
+	Keyed   int // the most indexes that share one variable-length column
 	Unbuilt []object.OID
-	// IndexNodes are those of the expressions of Indexes.
+	// IndexNodes is the number of expression nodes in Indexes.
 	IndexNodes int
-	// MissingBytes is how much larger than it is stored a row may be: by the values of columns that were added later.
+	// MissingBytes is how much larger a decoded row can be than its stored form, because of default values of
+	// columns that were added later.
 	MissingBytes int
 }
 
-// NewTable prepares a descriptor; it fails where parts of it cannot be decoded.
+// NewTable prepares a descriptor for execution. It fails if part of the descriptor cannot be decoded.
 func NewTable(desc *catalog.Table) (*Table, error) {
 	t := &Table{
 		Desc: desc, Columns: len(desc.Columns), Width: len(desc.Columns) + len(catalog.SystemColumns),
@@ -94,7 +97,7 @@ func (t *Table) Decode(arrays datum.ArrayDecoder, r objects.Record, row []datum.
 	return nil
 }
 
-// SetSystem fills the hidden columns of a row.
+// SetSystemColumns fills in the system columns of a row.
 func (t *Table) SetSystem(row []datum.Datum, r objects.Record, p object.PartitionID) {
 	system := row[t.Columns:t.Width]
 	system[catalog.PartitionColumn] = datum.NewInt(int64(p))

@@ -2,8 +2,8 @@ package schema
 
 import "github.com/ssmr/ssmr/internal/object"
 
-// TableSet is a bitmap of tables, in pages that are never changed: a copy of the map is a set of its own, and costs little also
-// when millions of tables have come and gone.
+// TableSet is a bitmap of table ids, stored in immutable pages. A shallow copy of the map is therefore an
+// independent set, and is cheap even after millions of tables have been created and dropped.
 type TableSet map[object.TableID]*[pageTables / 64]uint64
 
 const pageTables = 4096

@@ -11,29 +11,31 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// Copy is what a partition remembers of a large group that moves from it, or to it.
+// PlacementGroupCopy is the progress of a large placement group that is being copied from or to this partition.
 type Copy struct {
 	Group object.ID
-	Move  object.LocationVersion // of the last step
-	// Hidden says that the group lives elsewhere: its rows here are not the partition's, and all of them are before Upto.
-	// Otherwise it lives here, and those before Upto have been copied.
+	Move  object.LocationVersion // the move of the latest copy step
+	// Hidden is true if another partition owns the placement group. Its rows here are then invisible, and all of
+	// them sort before Upto. Otherwise this partition owns it, and the rows before Upto have been copied.
 	Hidden bool
 	Upto   object.ID
-	// Of one that is hidden: the tables that may have rows, ascending, and the move by which it has left, if it has lived here.
+	// These fields are set only for a hidden copy. Tables lists, in ascending order, the tables that may have rows.
+	// DepartedBy is the move that took the placement group away, if this partition owned it before.
 	Tables []object.TableID
 	Left   object.LocationVersion
-	// Not stored, and no part of the state: the last row that was copied again, and the steps since one has come as far.
+	// These fields are neither stored nor replicated. Reached is the furthest row that a catch-up step has copied,
+	// and StalledSteps counts the steps since Reached last advanced.
 	Reached object.ID
 	Late    int
 }
 
-// LastID is behind the ids of all objects.
+// LastID sorts after every object id.
 const LastID object.ID = "\xff\xff\xff\xff\xff"
 
-// Copies are those of a partition, by their groups.
+// PlacementGroupCopies holds a partition's copies, keyed by placement group id.
 type Copies map[object.ID]*Copy
 
-// AppendCopy encodes all but the group.
+// AppendCopy encodes c without its placement group id, which is in the key.
 func AppendCopy(dst []byte, c *Copy) []byte {
 	hidden := uint64(0)
 	if c.Hidden {
@@ -49,7 +51,7 @@ func AppendCopy(dst []byte, c *Copy) []byte {
 	return dst
 }
 
-// ReadCopies reads all.
+// ReadCopies reads the state of all placement group copies.
 func ReadCopies(r storage.Reader) (Copies, error) {
 	all := Copies{}
 	return all, Scan(r, PrefixCopies, func(key, value []byte) error {
@@ -59,14 +61,14 @@ func ReadCopies(r storage.Reader) (Copies, error) {
 			c.Tables = append(c.Tables, object.TableID(d.Uint()))
 		}
 		if d.Bad {
-			return Corrupt("copy of a group")
+			return Corrupt("placement group copy")
 		}
 		all[c.Group] = c
 		return nil
 	})
 }
 
-// Hidden adds to the spans of loads where the rows are of those that are hidden, and sorts all.
+// Hidden appends the spans of the hidden copies to the bulk load spans in loaded, and returns the sorted result.
 func (all Copies) Hidden(loaded objects.Hidden) objects.Hidden {
 	h := loaded
 	for _, c := range all {
@@ -78,7 +80,7 @@ func (all Copies) Hidden(loaded objects.Hidden) objects.Hidden {
 	return h
 }
 
-// ReadHidden returns all that is hidden in a state.
+// ReadHidden reads all hidden spans from the store.
 func ReadHidden(r storage.Reader) (objects.Hidden, error) {
 	copies, err := ReadCopies(r)
 	if err != nil {

@@ -11,13 +11,13 @@ func appendText[S ~string](dst []byte, s S) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// Decoder takes a stored value apart. After the first error it gives zero values.
+// Decoder reads the fields of a stored value. After the first error it returns zero values.
 type Decoder struct {
-	Rest []byte // that is not taken yet
-	Bad  bool   // there was an error
+	Rest []byte // bytes not consumed yet
+	Bad  bool   // a decoding error occurred
 }
 
-// Uint takes a number.
+// Uint consumes and returns a uvarint.
 func (c *Decoder) Uint() uint64 {
 	v, n := binary.Uvarint(c.Rest)
 	if n <= 0 {

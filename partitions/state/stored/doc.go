@@ -1,11 +1,11 @@
-// Package stored is how a partition's state is stored: which keys there are, and what their values say.
+// Package stored defines the on-disk format of a partition's state: its keys and the encoding of their values.
 //
-// The objects themselves are as package objects has them, and the outcomes of commands as package outcomes does. All else
-// is here: markers of ids that have no object, moves, copies of groups, transactions with their locks and what they have staged, and sizes of
-// tables.
+// Package objects encodes the objects themselves, and package outcomes encodes command outcomes. Everything else is
+// defined here: markers for ids without an object, moves, placement group copies, transactions with their locks and
+// staged effects, and table sizes.
 //
 //	batch.Set(stored.AppendObjectKey(nil, stored.PrefixMarkers, id), stored.AppendMarker(nil, marker))
-//	marker, found, err := stored.In(batch).Marker(id)
+//	marker, found, err := stored.NewLookup(batch).Marker(id)
 //
-// What is here is on disk: it may get more, and does not change.
+// These formats are persistent. They may be extended but never changed.
 package stored

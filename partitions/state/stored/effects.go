@@ -5,29 +5,30 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// Effect is what the commit of a transaction does to one object. It is stored under
-// PrefixStaged from the Prepare to the Conclude, and whole: nothing is left to be
-// decided at the commit, because the object's locks keep all that it rests on.
+// Effect is the change that committing a transaction makes to one object. It is stored under PrefixStaged between
+// the two phases of two-phase commit. It is fully computed at prepare time, because the locks keep everything that
+// it depends on from changing.
 type Effect struct {
-	Present bool           // the object is there from then on, as Record says
-	Record  objects.Record // where it is not, Version is that of the marker
-	Unmark  bool           // what is remembered of the id is forgotten
-	Vacant  bool           // the id is remembered as vacant
+	Present bool           // the object exists afterwards, with the value in Record
+	Record  objects.Record // if Present is false, Version is the marker's version
+	Unmark  bool           // the id's marker is deleted
+	Vacant  bool           // the id gets a vacant marker
 }
 
-// Creates reports whether the effect is a row where there was nothing, that can be copied as it is.
+// Creates reports whether the effect just writes a row that is not large, without changing a marker. For a new
+// object, such a row can be copied directly to the batch.
 func (e *Effect) Creates() bool {
 	return e.Present && !e.Unmark && !e.Vacant && len(e.Record.Row) < storage.LargeValue
 }
 
-// Bits of the first byte of a staged effect. On disk: append only.
+// Flags in the first byte of a staged effect. They are stored on disk, so only append new ones.
 const (
 	stagedPresent byte = 1 << iota
 	stagedUnmark
 	stagedVacant
 )
 
-// AppendEffectHead appends what is before the row.
+// AppendEffectHeader appends the part of an encoded effect that precedes the row.
 func AppendEffectHead(dst []byte, e *Effect) []byte {
 	var flags byte
 	if e.Present {
@@ -42,7 +43,7 @@ func AppendEffectHead(dst []byte, e *Effect) []byte {
 	return objects.AppendHead(append(dst, flags), e.Record)
 }
 
-// DecodeEffect is the inverse; the row belongs to b.
+// DecodeEffect decodes a staged effect. The row aliases b.
 func DecodeEffect(b []byte) (e Effect, err error) {
 	if len(b) == 0 || b[0] > stagedPresent|stagedUnmark|stagedVacant {
 		return e, Corrupt("staged effect")
@@ -52,8 +53,8 @@ func DecodeEffect(b []byte) (e Effect, err error) {
 	return e, err
 }
 
-// DecodeStaged reads the object that a staged effect makes; present is false where
-// it deletes it. The row belongs to b.
+// DecodeStaged returns the object that a staged effect produces. present is false if the effect deletes the object.
+// The row aliases b.
 func DecodeStaged(b []byte) (r objects.Record, present bool, err error) {
 	e, err := DecodeEffect(b)
 	return e.Record, e.Present && err == nil, err

@@ -1,7 +1,8 @@
 package stored
 
-// How far an index is built, the first byte of the value of its key under PrefixIndexes. The id of the first
-// object that was not looked at follows where it is not. On disk: append only.
+// Build states of a local index, stored as the first byte of its value under PrefixIndexes. IndexBuilding is
+// followed by the id of the first object that is not indexed yet. The values are stored on disk, so only append new
+// ones.
 const (
 	IndexBuilt byte = iota + 1
 	IndexBuilding

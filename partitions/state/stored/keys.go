@@ -7,34 +7,34 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/locks"
 )
 
-// The layout of a partition's space. The first byte of a key says what it is; it
-// is on disk: append only.
+// The key layout of a partition's storage space. The first byte of a key identifies its kind. The prefixes are
+// stored on disk, so only append new ones.
 //
-//	slots                                  -> version, bitmap
-//	floor                                  -> location version
-//	tables   + table                       -> descriptor (command.EncodeTable)
-//	dropped  + table                       -> nothing
-//	sizes    + table                       -> objects, bytes, markers
-//	results  + ...                         -> see package outcomes
-//	markers  + object id                   -> marker
-//	expiries + version + object id         -> nothing: a marker that the floor ends
-//	moves    + version                     -> state of a Depart
-//	outgoing + version + object id         -> what became of the object, its row
-//	arrivals + version + object id         -> nothing; without an id: the batch
-//	objects  + object id                   -> see package objects
-//	transactions + transaction             -> state, participants, first locks
-//	locks    + transaction + number        -> more locks: of one command each
-//	staged   + transaction + object id     -> what its commit does to the object
-//	queue    + index, number               -> a command that waits (command.AppendCommand)
-//	aborted  + transaction                 -> nothing: it must not be prepared
-//	aborts   + node                        -> the transaction up to which all are aborted
-//	indexes  + table, index                -> how far a local index is built
-//	entries  + table, index, keys, key of the object -> length of the latter; see package index
-//	heads    + object id                   -> what has to be known of a large row that goes; see heads.go
-//	copies   + group id                    -> how far a large group is copied, or that its rows are hidden
-//	rewritten + object id                  -> nothing: a row that was written since it was copied
+//	slots                                    -> version, bitmap
+//	floor                                    -> location version
+//	tables + table                           -> descriptor (command.EncodeTable)
+//	dropped + table                          -> empty
+//	sizes + table                            -> objects, bytes, markers
+//	results + ...                            -> see package outcomes
+//	markers + object id                      -> marker
+//	expiries + version + object id           -> empty; the marker expires when the floor passes version
+//	moves + version                          -> state of a Depart
+//	outgoing + version + object id           -> the Depart's result for the object, with its row
+//	arrivals + version + object id           -> empty; an empty id stands for the whole batch
+//	objects + object id                      -> see package objects
+//	transactions + transaction               -> state, participants, first locks
+//	locks + transaction + number             -> further locks, one record per command
+//	staged + transaction + object id         -> the change to apply at commit
+//	queue + index, number                    -> a waiting command (command.AppendCommand)
+//	aborted + transaction                    -> empty; the transaction must not be prepared
+//	abort floors + node                      -> the transaction up to which all count as aborted
+//	indexes + table, index                   -> build state of a local index
+//	entries + table, index, keys, object key -> length of the object key; see package index
+//	row summaries + object id                -> summary of a large row; see indexes.RowSummary
+//	copies + placement group id              -> copy progress, and whether the rows are hidden
+//	rewritten + object id                    -> empty; the row was written after it was copied
 //
-// A transaction in a key is len(node) node incarnation sequence.
+// A transaction id in a key is encoded as len(node), node, incarnation, sequence.
 const (
 	PrefixSlots byte = iota + 1
 	PrefixFloor
@@ -47,7 +47,7 @@ const (
 	PrefixMoves
 	PrefixOutgoing
 	PrefixArrivals
-	_ // objects
+	_ // reserved for objects.Prefix
 	PrefixTransactions
 	PrefixLocks
 	PrefixStaged
@@ -61,28 +61,29 @@ const (
 	PrefixRewritten
 )
 
-// AppendObjectKey appends the key of something about an object.
+// AppendObjectKey appends the key made of prefix and an object id.
 func AppendObjectKey(dst []byte, prefix byte, id object.ID) []byte {
 	return append(append(dst, prefix), id...)
 }
 
-// AppendTableKey appends the key of something about a table.
+// AppendTableKey appends the key made of prefix and a table id.
 func AppendTableKey(dst []byte, prefix byte, table object.TableID) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, prefix), uint32(table))
 }
 
-// AppendIndexKey appends the key of something about an index, or the beginning of its entries' keys.
+// AppendIndexKey appends the key made of prefix, a table id and an index OID. With PrefixIndexEntries, this is the
+// common prefix of the index's entries.
 func AppendIndexKey(dst []byte, prefix byte, table object.TableID, index object.OID) []byte {
 	return binary.BigEndian.AppendUint32(AppendTableKey(dst, prefix, table), uint32(index))
 }
 
-// AppendVersionKey appends the key of something about a move, or what it does to an object.
+// AppendVersionKey appends the key made of prefix, a move's location version and an object id, which may be empty.
 func AppendVersionKey(dst []byte, prefix byte, v object.LocationVersion, id object.ID) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, prefix), uint64(v))
 	return append(dst, id...)
 }
 
-// TableRange is the range of the keys under a prefix that begin with a table.
+// TableRange returns the bounds of a table's keys under prefix.
 func TableRange(prefix byte, table object.TableID) (lower, upper []byte) {
 	lower = AppendTableKey(nil, prefix, table)
 	if table == 1<<32-1 {
@@ -91,13 +92,12 @@ func TableRange(prefix byte, table object.TableID) (lower, upper []byte) {
 	return lower, AppendTableKey(nil, prefix, table+1)
 }
 
-// VersionRange is the range of the keys under a prefix of the versions in
-// [from, to).
+// VersionRange returns the bounds of the keys under prefix whose version is in [from, to).
 func VersionRange(prefix byte, from, to object.LocationVersion) (lower, upper []byte) {
 	return AppendVersionKey(nil, prefix, from, ""), AppendVersionKey(nil, prefix, to, "")
 }
 
-// MoveRange is the range of the keys of one version.
+// MoveRange returns the bounds of the keys under prefix for the move with version v.
 func MoveRange(prefix byte, v object.LocationVersion) (lower, upper []byte) {
 	if v == 1<<64-1 {
 		return AppendVersionKey(nil, prefix, v, ""), []byte{prefix + 1}
@@ -105,17 +105,17 @@ func MoveRange(prefix byte, v object.LocationVersion) (lower, upper []byte) {
 	return VersionRange(prefix, v, v+1)
 }
 
-// AppendTransactionKey appends the key of something about a transaction.
+// AppendTransactionKey appends the key made of prefix and a transaction id.
 func AppendTransactionKey(dst []byte, prefix byte, t object.TransactionID) []byte {
 	return AppendTransactionID(append(dst, prefix), t)
 }
 
-// AppendStagedPrefix begins the keys of what a transaction has staged; the id follows.
+// AppendStagedPrefix appends the key prefix of a transaction's staged effects. The object id follows it.
 func AppendStagedPrefix(dst []byte, t object.TransactionID) []byte {
 	return AppendTransactionKey(dst, PrefixStaged, t)
 }
 
-// KeyEnd is the first key behind all that begin with prefix.
+// KeyEnd returns the smallest key that sorts after all keys with the given prefix, or nil if there is none.
 func KeyEnd(prefix []byte) []byte {
 	end := append([]byte(nil), prefix...)
 	for i := len(end) - 1; i >= 0; i-- {
@@ -126,19 +126,19 @@ func KeyEnd(prefix []byte) []byte {
 	return nil
 }
 
-// AppendQueueKey appends the key of a command that waits.
+// AppendQueueKey appends the key of a command in the lock queue.
 func AppendQueueKey(dst []byte, t locks.Ticket) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, PrefixQueue), t.Index)
 	return binary.BigEndian.AppendUint32(dst, t.Number)
 }
 
-// AppendNumber ends the key of one of several records.
+// AppendNumber appends a record number to a key.
 func AppendNumber(dst []byte, n uint32) []byte { return binary.BigEndian.AppendUint32(dst, n) }
 
-// TableOfKey is the table of a key that has nothing else, without the prefix.
+// TableOfKey decodes a key that consists only of a table id. The prefix must already be removed.
 func TableOfKey(key []byte) (object.TableID, error) {
 	if len(key) != 4 {
-		return 0, Corrupt("key of a table")
+		return 0, Corrupt("table key")
 	}
 	return object.TableID(binary.BigEndian.Uint32(key)), nil
 }

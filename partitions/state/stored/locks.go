@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/locks"
 )
 
-// AppendLocks encodes what a command of a transaction has locked.
+// AppendLocks encodes the locks that one command of a transaction has acquired.
 func AppendLocks(dst []byte, objects []locks.Object, ranges []locks.Range) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(objects)))
 	for _, o := range objects {
@@ -22,7 +22,7 @@ func AppendLocks(dst []byte, objects []locks.Object, ranges []locks.Range) []byt
 	return dst
 }
 
-// DecodeLocks is the inverse.
+// DecodeLocks decodes the output of AppendLocks.
 func DecodeLocks(b []byte) (l locks.Footprint, err error) {
 	if len(b) == 0 {
 		return l, nil

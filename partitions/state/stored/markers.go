@@ -8,30 +8,33 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// MarkerKind says what is remembered of an id that the partition holds no object
-// of. On disk: append only.
+// MarkerKind is the status of an id for which the partition stores no object. The values are stored on disk, so
+// only append new ones.
 type MarkerKind byte
 
 const (
-	// Vacant: the id was assigned to this partition with the marker's version, and
-	// its object was deleted. The partition owns it until it is released.
+	// Vacant means that the id was assigned to this partition at the marker's version, and its object was deleted.
+	// The partition owns the id until it is released.
 	Vacant MarkerKind = iota + 1
-	// Departed: the object was moved to the marker's partition; the version is that
-	// of the move. The partition does not own it.
+	// Departed means that the object moved to the marker's partition. The marker's version is that of the move.
+	// This partition does not own the id.
 	Departed
-	// Forwarding is Departed at the object's home: it stays when the floor passes.
+	// Forwarding is like Departed, but at the object's home partition. It does not expire when the version floor
+	// passes it.
 	Forwarding
-	// Released: the id was given up, so that its entry in the directory can go.
+	// Released means that the partition gave up the id, so that the oracle can delete its directory entry.
 	Released
 )
 
-// Marker is what is remembered of an id. A newer version always replaces an older.
+// Marker records the ownership status of an id that has no object here. A marker with a newer version always
+// replaces an older one.
 type Marker struct {
 	Kind    MarkerKind
 	Version object.LocationVersion
 	To      object.PartitionID
-	Left    uint64 // the log entry that the object left in; 0 where it did not, or was not noted
-	// Upto is set where the marker is that of a group's row: all rows of the group from there up to this id have left.
+	Left    uint64 // log index at which the object left; 0 if it did not leave or this was not recorded
+	// Upto is set if the marker is on a row of a placement group. All of the placement group's rows from the
+	// marker's id up to Upto have left.
 	Upto object.ID
 }
 
@@ -46,7 +49,7 @@ func AppendMarker(dst []byte, m Marker) []byte {
 	return append(dst, m.Upto...)
 }
 
-// DecodeMarker is the inverse.
+// DecodeMarker decodes the output of AppendMarker.
 func DecodeMarker(b []byte) (Marker, error) {
 	if len(b) == 0 || b[0] < byte(Vacant) || b[0] > byte(Released) {
 		return Marker{}, Corrupt("marker")
@@ -70,7 +73,7 @@ func DecodeMarker(b []byte) (Marker, error) {
 	return out, nil
 }
 
-// Location is where the marker sends who asks; zero means "ask the oracle".
+// Location returns the location to which requests for the id are redirected. The zero value means "ask the oracle".
 func (m Marker) Location() object.Location {
 	if m.Kind == Departed || m.Kind == Forwarding {
 		return object.Location{Partition: m.To, Version: m.Version}
@@ -78,11 +81,11 @@ func (m Marker) Location() object.Location {
 	return object.Location{}
 }
 
-// Void reports whether the floor has ended the marker: what it says follows from
-// the floor alone then.
+// Expired reports whether the version floor has passed the marker. The floor alone then conveys the same
+// information.
 func (m Marker) Void(floor object.LocationVersion) bool {
 	return (m.Kind == Departed || m.Kind == Released) && m.Version < floor
 }
 
-// Corrupt is the error of a key or value that nobody writes.
+// Corrupt returns the error for a malformed key or value. what names the kind of data.
 func Corrupt(what string) error { return fmt.Errorf("state: %s: %w", what, storage.ErrCorrupt) }

@@ -9,30 +9,30 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// States of a Depart, the first byte of the value of its key under PrefixMoves; the
-// destination follows that of one that has departed. On disk: append only.
+// States of a move at its source, stored as the first byte of its value under PrefixMoves. Unless the move is
+// cleaned up, the destination partition follows. The values are stored on disk, so only append new ones.
 const (
-	MoveDeparted byte = iota + 1 // its objects are in outgoing markers
+	MoveDeparted byte = iota + 1 // the objects are in outgoing markers
 	MoveSettled
-	MoveArrived // departed, and known to have arrived; the destination follows
-	MoveAtOnce  // nothing is on its way: it has arrived in the same entry, or was only copied. Outgoing markers have no rows
+	MoveArrived // like MoveDeparted, and known to have arrived
+	MoveAtOnce  // arrived in the same log entry, or only copied; outgoing markers hold no rows
 )
 
-// IsOutgoing reports whether rows of a move are in outgoing markers.
+// IsOutgoing reports whether a move in this state has its rows in outgoing markers.
 func IsOutgoing(state byte) bool { return state == MoveDeparted || state == MoveArrived }
 
-// What became of an object of a Depart, the first byte of its outgoing marker; the
-// row follows. On disk: append only.
+// The result of a Depart for one object, stored as the first byte of its outgoing marker. The values are stored on
+// disk, so only append new ones.
 const (
 	outgoingStays byte = iota + 1
 	outgoingGone
 	outgoingDeferred
-	outgoingRow    // gone; the revision and the row follow
-	outgoingCopy   // the command.CopyState follows; also of a row that was copied
-	outgoingLocked // the command.CopyState follows
+	outgoingRow    // the object left; its revision and row follow
+	outgoingCopy   // a command.CopyState follows; also used for copied rows
+	outgoingLocked // a command.CopyState follows
 )
 
-// DecodeMove reads the value of a key under PrefixMoves.
+// DecodeMove decodes a value stored under PrefixMoves.
 func DecodeMove(b []byte) (state byte, to object.PartitionID, err error) {
 	if len(b) == 0 || b[0] < MoveDeparted || b[0] > MoveAtOnce {
 		return 0, 0, Corrupt("move")
@@ -52,7 +52,7 @@ func AppendDeparture(dst []byte, d *command.Departure) []byte {
 	return append(AppendDepartureHead(dst, d), d.Row...)
 }
 
-// AppendDepartureHead is AppendDeparture without the row, which comes behind it.
+// AppendDepartureHeader is like AppendDeparture but omits the row, which must follow.
 func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
 	switch {
 	case d.Locked:
@@ -69,7 +69,7 @@ func AppendDepartureHead(dst []byte, d *command.Departure) []byte {
 	return append(dst, outgoingStays)
 }
 
-// DecodeDeparture is the inverse; the row belongs to b.
+// DecodeDeparture decodes an outgoing marker. The row aliases b.
 func DecodeDeparture(b []byte) (d command.Departure, err error) {
 	if len(b) == 0 || b[0] < outgoingStays || b[0] > outgoingLocked || b[0] >= outgoingCopy && (len(b) != 2 || b[1] > byte(command.Stalled)) {
 		return d, Corrupt("outgoing marker")
@@ -92,8 +92,8 @@ func DecodeDeparture(b []byte) (d command.Departure, err error) {
 	return d, nil
 }
 
-// DecodeOutgoing reads the object in an outgoing marker; there is none where gone is
-// false. Its version is not in it: it is the move. The row belongs to b.
+// DecodeOutgoing returns the object in an outgoing marker. gone is false if the marker holds no object. The
+// record's Version is not set, because it equals the move's version. The row aliases b.
 func DecodeOutgoing(b []byte) (r objects.Record, gone bool, err error) {
 	d, err := DecodeDeparture(b)
 	if err != nil || !d.Gone || d.Row == nil {
@@ -102,8 +102,8 @@ func DecodeOutgoing(b []byte) (r objects.Record, gone bool, err error) {
 	return objects.Record{Revision: d.Revision, Row: d.Row}, true, nil
 }
 
-// ReadOutgoing calls each for the moves that have departed and are not settled,
-// ascending. to is 0 for a release, which has no values.
+// ReadOutgoing calls each, in ascending order, for the moves that have departed and are not cleaned up yet. to is 0
+// for a release, which carries no rows.
 func ReadOutgoing(r storage.Reader, each func(move object.LocationVersion, to object.PartitionID) error) error {
 	return Scan(r, PrefixMoves, func(key, value []byte) error {
 		state, to, err := DecodeMove(value)

@@ -4,8 +4,8 @@ import (
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// Scan calls each for the keys under a prefix, without the prefix. Neither key nor
-// value may be kept.
+// Scan calls each for every key under prefix, with the prefix removed. The key and value are valid only during the
+// call.
 func Scan(r storage.Reader, prefix byte, each func(key, value []byte) error) error {
 	return ScanRange(r, []byte{prefix}, []byte{prefix + 1}, func(key, value []byte) error { return each(key[1:], value) })
 }

@@ -8,20 +8,20 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// State looks things up in what is stored.
+// Lookup reads objects, markers, arrival records and table sizes from the store.
 type State struct{ objects.Store }
 
-// In is the state that a reader has.
+// NewLookup returns a Lookup that reads from r without a cache.
 func In(r storage.Reader) State { return State{objects.Store{Reader: r}} }
 
-// Marker returns what is remembered of an id.
+// Marker returns the marker of an id, if it has one.
 func (s State) Marker(id object.ID) (Marker, bool, error) {
 	s.Look()
 	var key [128]byte
 	return foundMarker(s.Reader.Get(nil, AppendObjectKey(key[:0], PrefixMarkers, id)))
 }
 
-// GroupMarker is Marker of a group, by the Store's cache, which has to be set.
+// PlacementGroupMarker is like Marker for a placement group id. It uses the Store's cache, which must be set.
 func (s State) GroupMarker(group object.ID) (Marker, bool, error) {
 	s.Look()
 	return foundMarker(s.Value(group, func() []byte { return AppendObjectKey(nil, PrefixMarkers, group) }))
@@ -35,7 +35,8 @@ func foundMarker(b []byte, found bool, err error) (Marker, bool, error) {
 	return m, err == nil, err
 }
 
-// Arrived reports whether an object has arrived with a move; with an empty id, whether anything has.
+// Arrived reports whether an object has arrived with a move. With an empty id, it reports whether the move's batch
+// has arrived.
 func (s State) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	s.Look()
 	var key [128]byte
@@ -43,7 +44,7 @@ func (s State) Arrived(move object.LocationVersion, id object.ID) (bool, error) 
 	return found, err
 }
 
-// Floor returns the floor of location versions.
+// Floor returns the version floor. All moves with a lower location version are complete.
 func (s State) Floor() (object.LocationVersion, error) {
 	b, found, err := s.Reader.Get(nil, []byte{PrefixFloor})
 	if err != nil || !found {

@@ -9,40 +9,40 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// Transaction is a transaction as it is stored: what readers of a pinned state,
-// and Open, need of it.
+// Transaction is the stored record of a transaction. It holds the information that readers of a pinned state and
+// Machine.Open need.
 type Transaction struct {
 	ID           object.TransactionID
 	State        command.TransactionState
-	Since        uint64 // the log entry that brought it to this state
+	Since        uint64 // index of the log entry at which it reached State
 	Participants []object.PartitionID
 	Owner        object.TransactionID
-	Chunks       uint32 // records of locks beside the first, which is in locks
-	// Staged counts the effects that are stored under PrefixStaged. Those of a
-	// transaction that is committed are being carried out, a part for each Conclude:
-	// who reads the state has to count them, whatever else he includes.
+	Chunks       uint32 // number of lock records stored separately from Locks
+	// Staged is the number of effects stored under PrefixStaged. The effects of a committed transaction are applied
+	// in portions, one per command.Conclude. Readers must always include the effects that remain.
 	Staged int
-	Bytes  int // of them
-	// Released counts the objects that a transaction which is committed, and carried out, has given
-	// up: the first that it has locked.
+	Bytes  int // total row size of the staged effects
+	// Released is the number of object locks that a finished transaction has released so far. Locks are released in
+	// acquisition order.
 	Released int
-	// Forgotten says that it may be dropped when there is no room: all participants
-	// have concluded it, as somebody other than its coordinator has told.
+	// Forgotten is true if a node other than the coordinator has reported that all participants committed. The
+	// record may then be dropped when space is needed.
 	Forgotten bool
-	// Loads are what it has written in place, while it is not committed.
+	// BulkLoads lists the ranges that the transaction has written in place. It is cleared at commit.
 	Loads []Load
-	// Relied are locks of its Owner that have to stand while it is prepared: see command.Prepare.
+	// LockDependencies lists the Owner's row locks that must remain held while the transaction is prepared; see
+	// command.Prepare.
 	Relied []command.RowLocks
-	Locks  []byte // of its first command; see AppendLocks
+	Locks  []byte // encoded locks of its first command; see AppendLocks
 }
 
-// Load is a range of one table that was empty, and in which a transaction has written new objects.
+// BulkLoad is a previously empty range of one table into which a transaction has written new objects in place.
 type Load struct {
 	command.Span
-	Size Size // of the objects; it is part of their table's
+	Size Size // size of the objects; included in the table's size
 }
 
-// AppendHidden appends where its loads are.
+// AppendHidden appends the spans of t's bulk loads to h.
 func (t *Transaction) AppendHidden(h objects.Hidden) objects.Hidden {
 	for _, l := range t.Loads {
 		h = append(h, objects.HiddenSpan{Span: l.Span, Load: t.ID})
@@ -50,13 +50,13 @@ func (t *Transaction) AppendHidden(h objects.Hidden) objects.Hidden {
 	return h
 }
 
-// Partial reports whether the effects of a committed transaction are carried out in
-// part: who sees the state has to count the others.
+// PartlyApplied reports whether t is committed but still has unapplied effects. Readers of the state must include
+// those effects.
 func (t *Transaction) Partial() bool {
 	return t.State == command.TransactionCommitted && t.Staged > 0
 }
 
-// Bits of the second byte of a stored transaction. On disk: append only.
+// Flags in the second byte of a transaction record. They are stored on disk, so only append new ones.
 const (
 	recordForgotten byte = 1 << iota
 	recordReleased
@@ -64,7 +64,7 @@ const (
 	recordRelied
 )
 
-// AppendTransaction encodes one, without its id, which is in the key.
+// AppendTransaction encodes a transaction record without its id, which is in the key.
 func AppendTransaction(dst []byte, t *Transaction) []byte {
 	var flags byte
 	if t.Forgotten {
@@ -105,8 +105,8 @@ func AppendTransaction(dst []byte, t *Transaction) []byte {
 	return append(dst, t.Locks...)
 }
 
-// DecodeTransaction reads a key under PrefixTransactions, without the prefix,
-// and its value; the record keeps nothing of them but locks.
+// DecodeTransaction decodes a key under PrefixTransactions (without the prefix) and its value. Only the Locks field
+// of the result aliases the input.
 func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	id, rest, err := CutTransactionID(key)
 	if err != nil {
@@ -151,8 +151,8 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	return t, nil
 }
 
-// ReadTransactions calls each for the transactions that r knows, in the order of
-// their keys. Of what each is given only locks must not be kept.
+// ReadTransactions calls each for every transaction record, in key order. The callback may retain the record,
+// except for its Locks field.
 func ReadTransactions(r storage.Reader, each func(*Transaction) error) error {
 	return Scan(r, PrefixTransactions, func(key, value []byte) error {
 		t, err := DecodeTransaction(key, value)
@@ -163,7 +163,7 @@ func ReadTransactions(r storage.Reader, each func(*Transaction) error) error {
 	})
 }
 
-// ReadPartial returns the transactions of which a state has only a part.
+// ReadPartlyApplied returns the transactions that are committed but only partly applied.
 func ReadPartial(r storage.Reader) (partial []object.TransactionID, err error) {
 	err = ReadTransactions(r, func(t *Transaction) error {
 		if t.Partial() {
@@ -174,7 +174,7 @@ func ReadPartial(r storage.Reader) (partial []object.TransactionID, err error) {
 	return partial, err
 }
 
-// AppendTransactionID appends a transaction as it is in keys.
+// AppendTransactionID appends the key encoding of a transaction id.
 func AppendTransactionID(dst []byte, t object.TransactionID) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(t.Node)))
 	dst = append(dst, t.Node...)
@@ -182,11 +182,11 @@ func AppendTransactionID(dst []byte, t object.TransactionID) []byte {
 	return binary.BigEndian.AppendUint64(dst, t.Sequence)
 }
 
-// CutTransactionID is the inverse; rest is what follows in the key.
+// CutTransactionID decodes a transaction id from the start of key, and returns the remaining bytes.
 func CutTransactionID(key []byte) (t object.TransactionID, rest []byte, err error) {
 	n, size := binary.Uvarint(key)
 	if size <= 0 || len(key)-size < 16 || n > uint64(len(key)-size-16) {
-		return t, nil, Corrupt("key of a transaction")
+		return t, nil, Corrupt("transaction key")
 	}
 	key = key[size:]
 	t.Node = object.NodeID(key[:n])

@@ -10,19 +10,20 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// Visible is the state that a read sees, without its overlay: what is stored, and what
-// counts as being there beside it. A staged effect stands for what is stored, and
-// that for what is outgoing: an object that is both has come back.
+// VisibleState is the state that a read sees, apart from the transaction's own overlay. It combines the stored
+// objects with selected staged effects and outgoing moves. A staged effect overrides a stored object. A stored
+// object overrides an outgoing one, because an object that is both has moved back.
 type Visible struct {
 	objects.State
-	include  []object.TransactionID   // their staged effects count
-	Outgoing []object.LocationVersion // moves whose objects count as being here; newest first
-	// Groups has the numbers of groups as its keys, where the Store has a cache.
+	include  []object.TransactionID   // transactions whose staged effects are visible
+	Outgoing []object.LocationVersion // moves whose objects are still visible here, newest first
+	// PlacementGroups is keyed by the ids of the placement group sets, whose markers are cached. It is set only if
+	// the Store has a cache.
 	Groups map[object.TableID][]object.TableID
 }
 
-// NewVisible is a state in which the staged effects of some transactions, and the
-// objects of some moves, count. hidden is what the reader's state hides.
+// NewVisibleState returns a state that also shows the staged effects of the transactions in include and the objects
+// of the moves in outgoing. hidden holds the hidden spans of r.
 func NewVisible(r storage.Reader, hidden objects.Hidden, include []object.TransactionID, outgoing []object.LocationVersion) Visible {
 	s := Visible{State: objects.State{Store: objects.Store{Reader: r}, Hidden: hidden.Except(include, outgoing)}}
 	if len(include) > 0 {
@@ -54,16 +55,15 @@ func CompareTransactions(a, b object.TransactionID) int {
 		cmp.Compare(a.Sequence, b.Sequence))
 }
 
-// Stored is what is stored alone.
+// Stored returns a Lookup for the stored state alone, without staged effects or outgoing moves.
 func (s *Visible) Stored() State { return State{Store: s.Store} }
 
-// Arrived is as in what is stored.
+// Arrived reports whether an object has arrived with a move; see Lookup.Arrived.
 func (s *Visible) Arrived(move object.LocationVersion, id object.ID) (bool, error) {
 	return s.Stored().Arrived(move, id)
 }
 
-// Marker returns what is remembered of an id: by the commit of an included
-// transaction, or as it is stored.
+// Marker returns the marker of an id. The staged effects of included transactions override the stored marker.
 func (s *Visible) Marker(id object.ID) (Marker, bool, error) {
 	var key []byte
 	for _, t := range s.include {

@@ -2,40 +2,41 @@ package writes
 
 import "github.com/ssmr/ssmr/internal/object"
 
-// Bounds of a single Write. They are part of the meaning of logs: a change of one needs a new kind of command.
+// Limits on a single Write. They affect the result of replaying the log, so changing one requires a new kind of
+// command.
 const (
-	// A Write over spans ends, with Result.Rest, when it has changed so many
-	// objects or bytes, has looked at so many, or returns so many bytes.
+	// A Write over spans stops and sets Result.Rest when the objects or bytes that it has changed, scanned or
+	// returned reach one of these limits.
 	MaxSpanChanges      = 16384
 	maxSpanChangedBytes = 8 << 20
 	maxSpanScanned      = 65536
 	maxSpanScannedBytes = 32 << 20
 	MaxSpanReturned     = 1 << 20
-	// maxReturned bounds what RETURNING of a Write with targets gives.
+	// maxReturned limits the RETURNING output, in bytes, of a Write with targets.
 	maxReturned = 32 << 20
 )
 
-// Bounds of a step beside the log.
+// Limits on one step of a Write that is evaluated on the leader.
 const (
-	// A Write over spans ends there when it has changed so many objects or bytes.
+	// A step of a Write over spans ends when it has changed this many objects or bytes.
 	maxChangesBeside      = 4096
 	maxChangedBytesBeside = 1 << 20
 )
 
-// Spending is what the Writes of one command have used of their bounds.
+// ResourceUsage tracks how much of their shared limits the Writes of one command have used.
 type Spending struct {
-	scanned      int // objects
+	scanned      int // objects scanned
 	scannedBytes int
-	changed      int // objects
-	bytes        int // of rows changed
-	KeyBytes     int // of the entries that these have and had in indexes, at most; beside the log only
-	returned     int // bytes of RETURNING
-	// Beside says that it is beside the log, where a Write over spans goes on in as many steps as
-	// it takes, and keeps little in each.
+	changed      int // objects changed
+	bytes        int // total size of the changed rows
+	KeyBytes     int // upper bound for the size of their index entries; only if OnLeader
+	returned     int // bytes of RETURNING output
+	// OnLeader is true if the Write is evaluated on the leader instead of the apply goroutine. A Write over spans
+	// then runs in as many small steps as it needs.
 	Beside bool
 }
 
-// full reports whether a Write over spans has to stop.
+// limitReached reports whether a Write over spans must stop.
 func (s *Spending) full() bool {
 	if s.Beside && (s.changed >= maxChangesBeside || s.bytes+s.KeyBytes >= maxChangedBytesBeside) {
 		return true
@@ -44,7 +45,7 @@ func (s *Spending) full() bool {
 		s.bytes >= maxSpanChangedBytes || s.returned >= MaxSpanReturned
 }
 
-// count counts a row that was changed, of which replaced bytes were there before.
+// countChange accounts for one changed row. replaced is the size of the row that it overwrote.
 func (o *Writing) count(id object.ID, bytes, replaced int) {
 	o.Result.Affected++
 	o.Spent.changed++

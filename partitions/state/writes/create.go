@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/objects"
 )
 
-// create puts target i in, or does what is to be done where it exists.
+// create inserts target i. If the object exists, it applies the ON CONFLICT action.
 func (o *Writing) create(i int, c *Cell) error {
 	w := o.Worker
 	w.Env.Row = w.Row
@@ -16,13 +16,13 @@ func (o *Writing) create(i int, c *Cell) error {
 	}
 	checks := o.Prog.Checks
 	if c.Present {
-		checks = nil // this row is not written
+		checks = nil // the proposed row will not be written
 	}
 	if err := o.test(objects.Record{Row: row}, checks); err != nil {
 		return err
 	}
 	if !c.Present {
-		// That it was vacant is told by the object's version from now on.
+		// The new object's version takes over the role of the vacant marker.
 		if vacant, err := o.Table.Vacant(o.on, c.ID); err != nil {
 			return StorageError(err)
 		} else if vacant {
@@ -44,7 +44,7 @@ func (o *Writing) create(i int, c *Cell) error {
 	return command.DuplicateKey(o.Table.Desc, w.Env.Row, w.Env.Format)
 }
 
-// conflict is DO UPDATE: the row to be created is in w.row.
+// updateOnConflict executes ON CONFLICT DO UPDATE. The proposed row is in the evaluator's Row.
 func (o *Writing) conflict(c *Cell) error {
 	if c.Command == o.Command {
 		return command.UpdatedTwice()

@@ -1,9 +1,11 @@
-// Package writes executes a Write: it creates, updates or deletes objects, as its program says, and checks what the table
-// demands of rows.
+// Package writes executes a Write command. It creates, updates or deletes objects according to the command's
+// pushed-down expressions, and enforces the table's row constraints.
 //
-// It does so on a Store. The state machine has one for the log entry under execution and one for what transactions stage, and
-// readers have one that is thrown away, to know what a Write would do.
+// A Write runs against a Store. The state machine has one Store for the log entry that is being applied, and one
+// for the writes that a transaction stages. Readers use a throwaway Store to compute the effects of a Write without
+// applying them.
 //
-//	refusal, failure := w.Begin(write, store, schema, programs, worker)
-//	err := w.Run() // the answer is in w.Result
+//	var e writes.Executor
+//	rejection, failure := e.Begin(write, store, schema, exprCache, evaluator)
+//	err := e.Run() // the result is in e.Result
 package writes

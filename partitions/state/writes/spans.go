@@ -5,7 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// runSpans updates or deletes what is in the spans, up to the bounds of one entry.
+// runSpans updates or deletes the objects in the Write's spans, up to the limits of one log entry.
 func (o *Writing) runSpans() error {
 	spans, err := command.OrderSpansLong(o.Worker.Env.Interrupt, o.Write.Spans, o.Write.Table)
 	for i, s := range spans {
@@ -20,8 +20,8 @@ func (o *Writing) runSpans() error {
 	return err
 }
 
-// runSpan goes through one span. It returns where it stopped, at a bound or behind the
-// object that it failed at; empty where it did not.
+// runSpan processes one span. If it reaches a limit, it returns the id of the next object. If it fails, it returns
+// the key just after the failing object. Otherwise it returns "".
 func (o *Writing) runSpan(s command.Span) (stopped object.ID, err error) {
 	err = o.on.Scan(s, func(c *Cell, bytes int) (bool, error) {
 		if o.Spent.full() {

@@ -8,54 +8,54 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Store is what a Write is executed on: the partition as a log entry under execution has it, with what a transaction has
-// staged, or as a reader sees it, who collects what would be changed. It keeps the cells: what is put, removed or marked is
-// seen by what follows, and by nobody else before the store's owner makes something of it.
+// Store is the write buffer that a Write is executed on. There are implementations for the log entry that is being
+// applied, for a transaction's staged writes, and for a reader that only collects the effects. Changes are visible
+// to later operations on the same Store, but not elsewhere until the Store's owner applies them.
 type Store interface {
 	schema.Source
-	// Object returns the cell of an object, the same one for the same id. Of a large row it may have the
-	// beginning only.
+	// Object returns the buffered object for id, always the same one for the same id. A large row may be only
+	// partly loaded.
 	Object(id object.ID) (*Cell, error)
-	// Load has a cell that Object has returned have all of its row.
+	// Load loads the complete row of an object that Object returned.
 	Load(c *Cell) error
-	// Scan calls each for the objects in a span, ascending, until it returns false.
-	// bytes is what there was to read. A cell that each changes is that of its id from
-	// then on; others, and all rows, are valid during the call only.
+	// Scan calls each for the objects in a span, in ascending order, until each returns false. bytes is the amount
+	// read for the object. An object that each changes stays in the buffer. Other objects, and all scanned rows,
+	// are valid only during the call.
 	Scan(s command.Span, each func(c *Cell, bytes int) (more bool, err error)) error
-	// Clone returns a copy of a row that lasts as long as what is put.
+	// Clone returns a copy of row that stays valid as long as the Store's writes do.
 	Clone(row []byte) []byte
-	// Reserve takes the memory of bytes that are about to be kept for the answer.
+	// Reserve reserves memory for bytes that are about to be retained for the result.
 	Reserve(bytes int) error
-	// Put writes an object; the row is kept. Remove deletes one that is there. Both set
-	// the cell's Command to that of the writing.
+	// Put writes an object and retains its row. Remove deletes an existing object. Both set the object's Command
+	// field to the current command number.
 	Put(c *Cell, r objects.Record)
 	Remove(c *Cell)
-	// Mark and Unmark change what is remembered of an id.
+	// Mark sets the marker of an id, and Unmark deletes it.
 	Mark(id object.ID, m stored.Marker) error
 	Unmark(id object.ID) error
 }
 
-// Cell is an object as a Store has it.
+// BufferedObject is an object in a Store's write buffer.
 type Cell struct {
 	ID      object.ID
 	Present bool
 	Record  objects.Record
-	Dirty   bool   // it was put or removed
-	Command uint64 // the command that has done so last
+	Dirty   bool   // the object was written or removed
+	Command uint64 // number of the command that last changed the object
 
-	// The state machine notes here what it has to know of an object when the log entry ends.
-	Kept        bool   // it was read, and the cache is to have it
-	SameEntries bool   // of a dirty one: nothing was changed that local indexes read
-	Entries     []byte // those that it had in them, of another dirty one or by its head; see indexes.Writer
-	Headed      bool   // of a dirty one: its row had a head
+	// The state machine uses the fields below when it flushes the object.
+	Kept        bool   // the object was read, so the cache should keep it
+	SameEntries bool   // if Dirty: no column that a local index reads has changed
+	Entries     []byte // previous entries, saved on change or taken from the row summary; see indexes.Writer
+	Headed      bool   // if Dirty: the old row had a summary
 }
 
-// StorageFailure marks an error of storage among the errors of evaluation.
+// StorageFailure wraps a storage error to distinguish it from evaluation errors.
 type StorageFailure struct{ Err error }
 
 func (f StorageFailure) Error() string { return f.Err.Error() }
 
-// StorageError marks an error of storage, if there is one.
+// StorageError wraps err in a StorageFailure. It returns nil if err is nil.
 func StorageError(err error) error {
 	if err == nil {
 		return nil

@@ -14,27 +14,27 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Writing is a Write under execution.
+// Executor executes one Write at a time.
 type Writing struct {
 	on      Store
 	Schema  *schema.Schema
-	Command uint64 // that the store gives to cells that are changed now
-	// Revision is that of what is written.
+	Command uint64 // number with which the store tags the objects that this Write changes
+	// Revision is the revision given to written objects.
 	Revision object.Revision
 	Table    *schema.Table
 	Write    *command.Write
 	Prog     *compute.Program
 	Worker   *compute.Worker
 	Result   *command.Result
-	Targets  []*Cell // of Write.Targets
-	// Versions are the location versions that creates give, by target.
+	Targets  []*Cell // the buffered object for each of Write.Targets
+	// Versions holds, for each target, the location version that a create gives the object.
 	Versions []object.LocationVersion
 	Spent    *Spending
-	own      Spending // what Spent is, unless several share it
+	own      Spending // backs Usage unless several Writes share their limits
 }
 
-// Begin makes a Write ready for Run on a store. The worker is the writing's until it is released, where that is so. What is
-// refused, or fails, cannot be executed. The writing may have been used before.
+// Begin prepares the executor to run w on a store. If it returns a rejection or an error, the Write cannot be
+// executed. Otherwise the executor uses wk until the caller releases it. An Executor may be reused.
 func (o *Writing) Begin(w *command.Write, on Store, v *schema.Schema, c *compute.Cache, wk *compute.Worker) (*command.Refusal, *pgerror.Error) {
 	t, refusal := v.Planned(w.Table, w.Schema)
 	if refusal != nil {
@@ -56,13 +56,13 @@ func (o *Writing) Begin(w *command.Write, on Store, v *schema.Schema, c *compute
 	return nil, nil
 }
 
-// Check refuses commands that no planner sends.
+// Check rejects malformed Writes, which no correct planner sends.
 func Check(w *command.Write, t *schema.Table, prog *compute.Program) *pgerror.Error {
 	malformed := func(what string) *pgerror.Error {
 		return pgerror.New(pgerror.InternalError, "malformed write: %s", what)
 	}
 	if len(w.Spans) > 0 && (w.Kind == command.Create || len(w.Targets) > 0) {
-		return malformed("spans beside targets")
+		return malformed("spans combined with targets or a create")
 	}
 	for i := range w.Targets {
 		if w.Targets[i].ID.Table() != w.Table {
@@ -80,15 +80,14 @@ func Check(w *command.Write, t *schema.Table, prog *compute.Program) *pgerror.Er
 	return nil
 }
 
-// KeepsEntries reports whether the Write is an update of columns that no local index reads.
+// LeavesIndexesUnchanged reports whether the Write is an update of columns that no local index reads.
 func (o *Writing) KeepsEntries() bool {
 	return o.Write.Kind == command.Update && len(o.Table.Indexes) > 0 &&
 		!slices.ContainsFunc(o.Prog.Set, func(s command.Assignment) bool { return o.Table.Indexed.Has(s.Column) })
 }
 
-// Run executes the Write on its store. Where it returns an error, which may be a
-// StorageFailure, what was done to the store is to be taken back; where the result
-// has a refusal nothing was done.
+// Run executes the Write on its store. If it returns an error, which may be a StorageFailure, the caller must roll
+// back the changes to the store. If the result holds a rejection, nothing was changed.
 func (o *Writing) Run() error {
 	if len(o.Write.Spans) > 0 {
 		return o.runSpans()
@@ -109,8 +108,7 @@ func (o *Writing) Run() error {
 	return nil
 }
 
-// standings looks all targets up and refuses the command if one of them is not the
-// partition's.
+// checkOwnership looks up all targets, and rejects the command if the partition does not own one of them.
 func (o *Writing) standings() (*command.Refusal, error) {
 	o.Targets = slices.Grow(o.Targets[:0], len(o.Write.Targets))[:len(o.Write.Targets)]
 	creating := o.Write.Kind == command.Create
@@ -148,18 +146,18 @@ func (o *Writing) target(i int, c *Cell) error {
 		return o.create(i, c)
 	}
 	if !c.Present {
-		if c.Command != o.Command { // deleted by this command: named twice
+		if c.Command != o.Command { // otherwise a duplicate target that this command has deleted
 			o.Result.Absent = append(o.Result.Absent, i)
 		}
 		return nil
 	}
 	if c.Command == o.Command {
-		return nil // named twice: a statement changes an object once
+		return nil // duplicate target: a statement changes an object only once
 	}
 	return o.change(c)
 }
 
-// change updates or deletes an object that is there.
+// updateOrDelete updates or deletes an existing object if it passes the filter.
 func (o *Writing) change(c *Cell) error {
 	w := o.Worker
 	w.Env.Row = w.Row
@@ -192,8 +190,8 @@ func (o *Writing) change(c *Cell) error {
 	return nil
 }
 
-// decodeNeeded decodes what the program reads of an object that is not written again. The row is loaded only
-// where that is not in what was read of it.
+// decodeNeeded decodes the columns that the expressions read from an object that is being deleted. It loads the
+// complete row only if those columns are not in the loaded prefix.
 func (o *Writing) decodeNeeded(c *Cell) error {
 	row, needed := o.Worker.Row, o.Prog.Needed
 	err := o.Table.Decode(o.Worker, c.Record, row, needed, o.Schema.Partition)
@@ -206,8 +204,8 @@ func (o *Writing) decodeNeeded(c *Cell) error {
 	return o.Table.Decode(o.Worker, c.Record, row, needed, o.Schema.Partition)
 }
 
-// update computes Set over Env.Row, the object's row (followed by EXCLUDED for DO
-// UPDATE), and writes the new row.
+// update evaluates the SET expressions on Env.Row and writes the new row. Env.Row holds the object's row, followed
+// by EXCLUDED for ON CONFLICT DO UPDATE.
 func (o *Writing) update(c *Cell) error {
 	w := o.Worker
 	w.Values = w.Values[:0]
@@ -221,7 +219,7 @@ func (o *Writing) update(c *Cell) error {
 	for i := range o.Prog.Set {
 		column := o.Prog.Set[i].Column
 		if !o.Table.IsKey(column) || w.Values[i].IsNull() && o.Table.Desc.Columns[column].NotNull {
-			continue // of the latter, the constraint tells
+			continue // a NULL in a key column is reported by the NOT NULL constraint
 		}
 		if w.Values[i].IsNull() || !datum.Equal(w.Values[i], w.Env.Row[column]) {
 			return pgerror.NotSupported("an update of the primary key")
@@ -237,10 +235,10 @@ func (o *Writing) update(c *Cell) error {
 	return o.store(c, c.Record.Version)
 }
 
-// returnsOld reports whether RETURNING refers to rows as they were.
+// returnsOld reports whether RETURNING refers to the old row.
 func (o *Writing) returnsOld() bool { return o.Prog.Reach >= o.Table.Width }
 
-// store checks Env.Row, writes it as the object's row, and returns what it gives.
+// writeUpdatedRow checks the constraints on Env.Row, writes it as the object's new row, and evaluates RETURNING.
 func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 	w := o.Worker
 	if err := command.RefuseRow(o.Prog.Checks, false, &w.Env, o.Table.Desc.Name); err != nil {
@@ -252,7 +250,7 @@ func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 	into := w.Out[:0]
 	large := c.Present && len(c.Record.Row) >= storage.LargeValue
 	if large {
-		into = make([]byte, 0, len(c.Record.Row)+rowGrowth) // it is the row: another copy would cost as much
+		into = make([]byte, 0, len(c.Record.Row)+rowGrowth) // encode into the final buffer to avoid copying a large row
 	}
 	row, err := command.AppendRow(w.Env.Interrupt, into, w.Env.Row[:o.Table.Columns])
 	if err != nil {
@@ -272,18 +270,18 @@ func (o *Writing) store(c *Cell, version object.LocationVersion) error {
 }
 
 const (
-	// partialRow is the size from which only those columns of a row are decoded that are read.
+	// minPartialDecodeBytes is the row size from which only the columns that are read get decoded.
 	partialRow = 16 << 10
-	// rowGrowth is how much larger a large row becomes by an update, as a rule.
+	// rowGrowth is the spare capacity allocated for a large row, which covers the growth from a typical update.
 	rowGrowth = 4 << 10
 )
 
-// partial reports whether a row is decoded in part.
+// decodesPartially reports whether only some columns of r are decoded.
 func (o *Writing) partial(r objects.Record) bool {
 	return len(r.Row) >= partialRow && o.Write.Conflict != command.ConflictUpdates && !o.returnsOld()
 }
 
-// decode decodes a row into the worker's, to be written.
+// decode decodes a row that is about to be written into the evaluator's Row.
 func (o *Writing) decode(r objects.Record) error {
 	row := o.Worker.Row
 	if !o.partial(r) {
@@ -303,8 +301,8 @@ func (o *Writing) decode(r objects.Record) error {
 	return nil
 }
 
-// test tests Env.Row by the table's constraints, and by the views among checks. It was made of a row that may have
-// been decoded in part: an error shows all of it.
+// checkConstraints checks Env.Row against the table's constraints and the view check options in checks. If the
+// check fails on a partly decoded row, it is repeated on the full row so that the error shows every column.
 func (o *Writing) test(of objects.Record, checks []command.RowCheck) error {
 	env := &o.Worker.Env
 	test := func() error {
@@ -325,7 +323,7 @@ func (o *Writing) test(of objects.Record, checks []command.RowCheck) error {
 	return err
 }
 
-// keep writes an object whose row, Env.Row, has passed its checks.
+// putRow writes an object whose row, in Env.Row, has passed its checks. It then evaluates RETURNING.
 func (o *Writing) keep(c *Cell, r objects.Record) error {
 	if len(r.Row) > command.MaxRowBytes {
 		return command.RowTooBig(len(r.Row))
@@ -337,10 +335,10 @@ func (o *Writing) keep(c *Cell, r objects.Record) error {
 }
 
 func errReturned() error {
-	return pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING gives more than %d bytes for one partition", maxReturned)
+	return pgerror.New(pgerror.ProgramLimitExceeded, "RETURNING output exceeds %d bytes in one partition", maxReturned)
 }
 
-// give evaluates RETURNING over Env.Row.
+// evalReturning evaluates RETURNING on Env.Row and appends the output to the result.
 func (o *Writing) give() error {
 	if len(o.Prog.Project) == 0 {
 		return nil

@@ -1,4 +1,4 @@
-// Command geo is a placement policy: it keeps objects in the region of their country.
+// Command geo is an example placement policy that stores each row in the region of its country.
 package main
 
 import "github.com/ssmr/ssmr/plugins/placement"

@@ -9,23 +9,23 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// geo keeps objects in the region of their country.
+// geo places each object in a partition of the region that its country belongs to.
 type geo struct {
-	column  string            // of the country
+	column  string            // name of the country column
 	regions map[string]string // country -> region
-	other   string            // the region of all other countries; empty: anywhere
+	other   string            // region for unlisted countries; empty means any region
 }
 
-// Name is the policy's name.
+// Name returns the policy's name.
 func (geo) Name() string { return "geo" }
 
-// Version is the policy's version.
+// Version returns the policy's version.
 func (geo) Version() string { return "1.0" }
 
-// Deterministic is true: the answer follows from the question.
+// Deterministic returns true because placements depend only on the batch.
 func (geo) Deterministic() bool { return true }
 
-// Configure reads the options of a table.
+// Configure validates a table's options and returns the policy for that table.
 func (geo) Configure(options placement.Options, table placement.Table) (placement.Policy, error) {
 	g := geo{column: "country", regions: make(map[string]string)}
 	for name, value := range options {
@@ -47,7 +47,7 @@ func (geo) Configure(options placement.Options, table placement.Table) (placemen
 			return nil, &placement.OptionError{Option: name, Value: value, Allowed: "geo.column, geo.map and geo.default"}
 		}
 	}
-	if table.Column(g.column) < 0 && len(table.Group) == 0 { // or else another table tells the country of its groups
+	if table.Column(g.column) < 0 && len(table.Group) == 0 { // with placement groups, another table may supply the country
 		return nil, &placement.OptionError{Option: "geo.column", Value: g.column, Allowed: "a column of the table"}
 	}
 	if len(g.regions) == 0 && g.other == "" {
@@ -56,7 +56,7 @@ func (geo) Configure(options placement.Options, table placement.Table) (placemen
 	return g, nil
 }
 
-// ReadColumns are the country.
+// ReadColumns returns the country column, if the table has one.
 func (g geo) ReadColumns(t placement.Table) []string {
 	if t.Column(g.column) < 0 {
 		return []string{}
@@ -64,7 +64,7 @@ func (g geo) ReadColumns(t placement.Table) []string {
 	return []string{g.column}
 }
 
-// Objectwise is true: the country and the home of an object say where it goes.
+// Objectwise returns true because a placement depends only on the object's country and home partition.
 func (geo) Objectwise() bool { return true }
 
 // Place puts each object in a partition of its region.
@@ -77,11 +77,11 @@ func (g geo) Place(_ context.Context, b *placement.Batch) ([]placement.Placement
 	return placed, nil
 }
 
-// ReplaceColumns asks for the object to be looked at when its country changes. Where it lives in a group, all of that
-// follows.
+// ReplaceColumns returns the country column, so that Replace is called when an object's country changes. If the
+// object belongs to a placement group, the whole group moves with it.
 func (g geo) ReplaceColumns(t placement.Table) []string { return g.ReadColumns(t) }
 
-// Replace moves objects that are in another region than their country.
+// Replace relocates the objects that are no longer in their country's region.
 func (g geo) Replace(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	m := g.mapOf(b)
 	placed := make([]placement.Placement, len(b.Objects))
@@ -89,7 +89,7 @@ func (g geo) Replace(_ context.Context, b *placement.Batch) ([]placement.Placeme
 		o := &b.Objects[i]
 		at := slices.IndexFunc(b.Partitions, func(p placement.Partition) bool { return p.ID == o.Current })
 		if region := m.country(o).region; region == "" || at >= 0 && b.Partitions[at].Labels["region"] == region {
-			placed[i] = placement.Placement{Partition: o.Current, Reason: "it is in its region"}
+			placed[i] = placement.Placement{Partition: o.Current, Reason: "already in its region"}
 			continue
 		}
 		placed[i] = m.place(o)
@@ -97,18 +97,18 @@ func (g geo) Replace(_ context.Context, b *placement.Batch) ([]placement.Placeme
 	return placed, nil
 }
 
-// worldMap is what a batch needs to know of regions.
+// regionResolver maps countries to regions and partitions for one batch.
 type worldMap struct {
 	geo
 	batch     *placement.Batch
-	column    int                 // of the country; -1: none
-	open      map[string][]uint32 // the partitions of a region that accept objects
-	countries map[string]country  // that were looked up
+	column    int                 // index of the country column; -1 if there is none
+	open      map[string][]uint32 // region -> partitions that accept objects
+	countries map[string]country  // cache of targetFor, by column value
 }
 
-// country is where the objects of a country belong.
+// countryTarget is the region and the candidate partitions for the objects of one country.
 type country struct {
-	region string // empty: anywhere
+	region string // empty means any region
 	open   []uint32
 	reason string
 }
@@ -123,7 +123,7 @@ func (g geo) mapOf(b *placement.Batch) *worldMap {
 	return m
 }
 
-// country returns where an object belongs.
+// targetFor returns the region and the candidate partitions for an object.
 func (m *worldMap) country(o *placement.Object) country {
 	if m.column < 0 || m.column >= len(o.Values) || o.Values[m.column].Null {
 		return m.belongs(m.other, "no country")
@@ -155,8 +155,8 @@ func (m *worldMap) belongs(region, why string) country {
 	return c
 }
 
-// place leaves an object at its home where that is in its region. Otherwise the home, which is
-// a hash of the key, chooses among the partitions of the region.
+// place chooses the object's home partition if that is in the right region. Otherwise it uses the home, which is a
+// hash of the key, to pick one of the region's partitions.
 func (m *worldMap) place(o *placement.Object) placement.Placement {
 	c := m.country(o)
 	if len(c.open) == 0 || slices.Contains(c.open, o.Home) {

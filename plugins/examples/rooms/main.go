@@ -1,5 +1,5 @@
-// Command rooms is a placement policy for groups: it spreads them by the commands that they get, and leaves a very
-// busy one alone.
+// Command rooms is an example placement policy that spreads placement groups over partitions by traffic. A very
+// busy group ends up with a partition to itself.
 package main
 
 import "github.com/ssmr/ssmr/plugins/placement"

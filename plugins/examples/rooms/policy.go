@@ -9,43 +9,44 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// rooms spreads groups of rows over partitions by traffic.
+// rooms spreads placement groups over partitions by traffic.
 type rooms struct {
-	columns []string // that tell groups apart
+	columns []string // the columns that identify a placement group
 }
 
-// Name is the policy's name.
+// Name returns the policy's name.
 func (rooms) Name() string { return "rooms" }
 
-// Version is the policy's version.
+// Version returns the policy's version.
 func (rooms) Version() string { return "1.0" }
 
-// Configure refuses tables whose rows live one by one.
+// Configure rejects tables that do not use placement groups.
 func (rooms) Configure(options placement.Options, table placement.Table) (placement.Policy, error) {
 	for name, value := range options {
 		return nil, &placement.OptionError{Option: name, Value: value, Allowed: "the policy takes no options"}
 	}
 	if len(table.Group) == 0 {
-		return nil, &placement.OptionError{Option: "placement.group", Allowed: "the columns that tell groups apart, as in 'room'"}
+		return nil, &placement.OptionError{Option: "placement.group", Allowed: "the columns that identify a placement group, for example 'room'"}
 	}
 	return rooms{columns: table.Group}, nil
 }
 
-// ReadColumns are the group's.
+// ReadColumns returns the columns that identify a placement group.
 func (r rooms) ReadColumns(placement.Table) []string { return r.columns }
 
-// Place puts a new group into the quieter one of two partitions that its key names: all new groups
-// would go to the quietest of all, until their traffic is seen there.
+// Place puts a new placement group in the less busy of two partitions that are chosen by hashing its key. Always
+// choosing the least busy partition would send all new groups there until their traffic showed up in the
+// statistics.
 func (r rooms) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	open := slices.DeleteFunc(slices.Clone(b.Partitions), func(p placement.Partition) bool { return p.Closed })
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range b.Objects {
 		o := &b.Objects[i]
 		switch {
-		case o.Current != 0: // Rebalance sees to it
-			placed[i] = placement.Placement{Partition: o.Current, Reason: "it lives there"}
+		case o.Current != 0: // only Rebalance moves existing groups
+			placed[i] = placement.Placement{Partition: o.Current, Reason: "already placed"}
 		case len(open) == 0:
-			placed[i] = placement.Placement{Partition: o.Home, Reason: "no partition is open: its home"}
+			placed[i] = placement.Placement{Partition: o.Home, Reason: "no partition is open: using the home partition"}
 		default:
 			placed[i] = quieter(open, r.hash(b.Table, o))
 		}
@@ -64,7 +65,7 @@ func (r rooms) hash(t *placement.Table, o *placement.Object) uint64 {
 	return h.Sum64()
 }
 
-// quieter chooses between two partitions, which a hash names.
+// lessBusyOfTwo derives two candidate partitions from hash and returns the one with less traffic.
 func quieter(open []placement.Partition, hash uint64) placement.Placement {
 	n := uint64(len(open))
 	first, second := open[hash%n], open[hash/n%n]
@@ -72,16 +73,18 @@ func quieter(open []placement.Partition, hash uint64) placement.Placement {
 		first, second = second, first
 	}
 	if first.ID == second.ID {
-		return placement.Placement{Partition: first.ID, Reason: "its key names the partition"}
+		return placement.Placement{Partition: first.ID, Reason: "hash of the group key"}
 	}
-	return placement.Placement{Partition: first.ID, Reason: fmt.Sprintf("it gets no more commands than partition %d", second.ID)}
+	return placement.Placement{Partition: first.ID, Reason: fmt.Sprintf("no busier than partition %d", second.ID)}
 }
 
-// uneven is by how much of their mean two partitions may differ before a group moves between them.
+// imbalanceTolerance is the difference in load that two partitions may have before a group is moved between them,
+// as a fraction of the mean partition load.
 const uneven = 0.2
 
-// Rebalance moves groups to the quietest partition, those of the busiest one first, as long as that makes the two more
-// alike. A group that is busier than half of what lies between them stays where it is, and the others leave it.
+// Rebalance moves placement groups to the least busy partition, taking them from the busiest partition first, as
+// long as each move narrows the gap between the two. A group whose traffic exceeds half of the gap stays in place,
+// and the other groups move away from it.
 func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Move, error) {
 	s := scales{Balance: b, load: make(map[uint32]float64), moved: make(map[int]bool)}
 	for _, p := range b.Partitions {
@@ -97,22 +100,22 @@ func (rooms) Rebalance(_ context.Context, b *placement.Balance) ([]placement.Mov
 		}
 		from, rate := b.Groups[i].Partition, b.Groups[i].CommandsPerSecond
 		moves = append(moves, placement.Move{Group: i, Partition: to,
-			Reason: fmt.Sprintf("partition %d had %.0f commands a second, this one %.0f", from, s.load[from], s.load[to])})
+			Reason: fmt.Sprintf("partition %d had %.0f commands per second, this one %.0f", from, s.load[from], s.load[to])})
 		s.moved[i] = true
 		s.load[from] -= rate
 		s.load[to] += rate
 	}
 }
 
-// scales weigh partitions while groups move between them.
+// rebalancePlan tracks the load that each partition would have after the moves chosen so far.
 type scales struct {
 	*placement.Balance
-	load  map[uint32]float64 // commands a second, by partition
-	least float64            // that has to lie between two partitions for a group to move
-	moved map[int]bool       // groups
+	load  map[uint32]float64 // commands per second, by partition
+	least float64            // smallest load difference that justifies a move
+	moved map[int]bool       // indexes of the groups already moved
 }
 
-// quietest is the open partition with the least load; 0: there is none.
+// leastBusy returns the open partition with the lowest load, or 0 if none is open.
 func (s *scales) quietest() (id uint32) {
 	for _, p := range s.Partitions {
 		if !p.Closed && (id == 0 || s.load[p.ID] < s.load[id]) {
@@ -122,7 +125,7 @@ func (s *scales) quietest() (id uint32) {
 	return id
 }
 
-// next is the group that moves to a partition next; -1: none does.
+// nextGroup returns the index of the next group to move to the given partition, or -1 if no group should move.
 func (s *scales) next(to uint32) int {
 	best := -1
 	for i, g := range s.Groups {

@@ -1,5 +1,5 @@
-// Command tenant is a placement policy: the objects of a tenant live together, big
-// tenants have partitions of their own.
+// Command tenant is an example placement policy that keeps each tenant's rows in one partition and gives big
+// tenants dedicated partitions.
 package main
 
 import "github.com/ssmr/ssmr/plugins/placement"

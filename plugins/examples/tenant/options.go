@@ -9,40 +9,42 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// The options of a table.
+// Names of the per-table options.
 const (
 	columnOption = "tenant.column"
 	bigOption    = "tenant.big"
 )
 
-// newOption is the policy's own: CREATE PLACEMENT POLICY ... WITH (new = 'load').
+// newOption is a policy-wide option that selects how new tenants are placed: CREATE PLACEMENT POLICY ... WITH (new
+// = 'load').
 const newOption = "new"
 
-// ownLabel is the label of a partition that belongs to one tenant.
+// dedicatedLabel is the partition label that dedicates a partition to one tenant.
 const ownLabel = "tenant"
 
-// tenants is the policy: as it is served, and with the options of a table as it is used.
+// tenantPolicy implements the policy. main serves an unconfigured instance, and Configure returns a configured one
+// for each table.
 type tenants struct {
-	load bool // it has a say where a new tenant goes
+	load bool // consider partition sizes when placing a new tenant
 
-	name     string // of the tenant's column
+	name     string // name of the tenant column
 	column   int
-	big      map[string]uint32 // tenant -> the partition that it has to itself
-	reserved []uint32          // the partitions of big
+	big      map[string]uint32 // tenant -> its dedicated partition
+	reserved []uint32          // the partitions that appear in big
 }
 
 func newTenants() *tenants { return &tenants{} }
 
-// Name is the policy's name.
+// Name returns the policy's name.
 func (*tenants) Name() string { return "tenant" }
 
-// Version is the policy's version.
+// Version returns the policy's version.
 func (*tenants) Version() string { return "1.0" }
 
-// Deterministic is true: the answer follows from the question.
+// Deterministic returns true because placements depend only on the batch.
 func (*tenants) Deterministic() bool { return true }
 
-// Initialize reads the policy's own options.
+// Initialize parses the policy-wide options.
 func (t *tenants) Initialize(options placement.Options) error {
 	for name, value := range options {
 		switch {
@@ -57,14 +59,14 @@ func (t *tenants) Initialize(options placement.Options) error {
 	return nil
 }
 
-// Configure reads the options of a table.
+// Configure validates a table's options and returns the policy for that table.
 func (t *tenants) Configure(options placement.Options, table placement.Table) (placement.Policy, error) {
 	p := &tenants{load: t.load, name: "tenant"}
 	switch {
 	case len(table.Group) > 0:
 		p.name = table.Group[0]
-	case t.load: // rows would follow the load one by one
-		return nil, &placement.OptionError{Option: "placement.group", Allowed: "the tenant's column, so that load decides once for all of a tenant"}
+	case t.load: // without groups, changing sizes would scatter a tenant's rows
+		return nil, &placement.OptionError{Option: "placement.group", Allowed: "the tenant column; new = 'load' must place each tenant as a whole"}
 	}
 	for name, value := range options {
 		switch name {
@@ -86,7 +88,7 @@ func (t *tenants) Configure(options placement.Options, table placement.Table) (p
 	return p, nil
 }
 
-// readBig reads which big tenant has which partition.
+// parseBigTenants parses the "tenant=partition, ..." list of the option tenant.big.
 func readBig(text string) (map[string]uint32, bool) {
 	big := make(map[string]uint32)
 	for pair := range strings.SplitSeq(text, ",") {

@@ -9,16 +9,16 @@ import (
 	"github.com/ssmr/ssmr/plugins/placement"
 )
 
-// ReadColumns are the tenant.
+// ReadColumns returns the tenant column.
 func (t *tenants) ReadColumns(placement.Table) []string { return []string{t.name} }
 
-// Objectwise is true: the tenant and the partitions say where an object goes.
+// Objectwise returns true because a placement depends only on the tenant and the partitions.
 func (*tenants) Objectwise() bool { return true }
 
-// Place puts each object where its tenant lives.
+// Place puts each object in its tenant's partition.
 func (t *tenants) Place(_ context.Context, b *placement.Batch) ([]placement.Placement, error) {
 	pools := t.divide(b.Partitions)
-	places := make(map[string]placement.Placement, 1) // a statement is mostly about one tenant
+	places := make(map[string]placement.Placement, 1) // most statements involve a single tenant
 	placed := make([]placement.Placement, len(b.Objects))
 	for i := range b.Objects {
 		o := &b.Objects[i]
@@ -37,10 +37,10 @@ func (t *tenants) Place(_ context.Context, b *placement.Batch) ([]placement.Plac
 	return placed, nil
 }
 
-// pools are the partitions that accept objects, by whom they are for.
+// partitionPools sorts the partitions that accept objects into dedicated and shared ones.
 type pools struct {
-	own    map[string][]placement.Partition // by the tenant that they are labelled for
-	shared []placement.Partition            // for all others
+	own    map[string][]placement.Partition // by the tenant named in the partition's label
+	shared []placement.Partition            // for tenants without a dedicated partition
 	all    []placement.Partition
 }
 
@@ -59,7 +59,7 @@ func (t *tenants) divide(partitions []placement.Partition) pools {
 			out.shared = append(out.shared, partition)
 		}
 	}
-	if len(out.all) == 0 { // the server has the last word
+	if len(out.all) == 0 { // all are closed; the server validates the choice anyway
 		out.all = partitions
 	}
 	if len(out.shared) == 0 {
@@ -68,14 +68,14 @@ func (t *tenants) divide(partitions []placement.Partition) pools {
 	return out
 }
 
-// A tenant's first candidate loses it to the second one where it holds more than twice
-// as much and this much more.
+// With new = 'load', a new tenant goes to its second candidate partition if the first one holds more than
+// loadFactor times the second's bytes plus loadBytes.
 const (
 	loadFactor = 2
 	loadBytes  = 1 << 20
 )
 
-// place chooses a tenant's partition. current is where it lives; 0: it is new.
+// place chooses a tenant's partition. current is the tenant's present partition, or 0 if the tenant is new.
 func (t *tenants) place(tenant string, pools pools, current uint32) placement.Placement {
 	who := fmt.Sprintf("%s %s", t.name, shorten(tenant))
 	if id, named := t.big[tenant]; named && slices.ContainsFunc(pools.all, func(c placement.Partition) bool { return c.ID == id }) {
@@ -96,9 +96,9 @@ func (t *tenants) place(tenant string, pools pools, current uint32) placement.Pl
 	return placement.Placement{Partition: first.ID, Reason: who + " shares a partition with others"}
 }
 
-// candidates returns the two partitions with the highest scores for a tenant, which are
-// one where there is no other (rendezvous hashing; Thaler and Ravishankar, 1998). A
-// partition that comes or goes changes the order of no two others.
+// candidates returns the two partitions with the highest scores for a tenant, or the same partition twice if there
+// is only one. It uses rendezvous hashing (Thaler and Ravishankar, 1998), so adding or removing a partition does
+// not change the relative order of the others.
 func candidates(tenant string, of []placement.Partition) (first, second placement.Partition) {
 	h := fnv.New64a()
 	h.Write([]byte(tenant))
@@ -119,7 +119,7 @@ func candidates(tenant string, of []placement.Partition) (first, second placemen
 	return first, second
 }
 
-// mix spreads a number over all bits (the finalizer of splitmix64).
+// mix scrambles the bits of x (the finalizer of splitmix64).
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -127,7 +127,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// shorten keeps reasons short.
+// shorten truncates a long tenant name for use in a placement reason.
 func shorten(tenant string) string {
 	const most = 60
 	if r := []rune(tenant); len(r) > most {
